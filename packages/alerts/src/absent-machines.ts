@@ -1,7 +1,7 @@
 import type { clusterProblemsOf, ClusterSnapshot, Identity } from '@muster/core';
 
 /**
- * Returns a `machine-absent` cause for each missing machine. The regular cause ends with the
+ * Returns a `machine-absent` problem for each missing machine. The regular problem ends with the
  * failover, often within seconds, but operators still have to learn of a dead machine. So this one
  * lasts until the machine is back or has been removed from the cluster.
  * @param holders - the certificate identities; null if the cluster was configured by hand

@@ -102,7 +102,7 @@ test('a dead machine is reported by its name, even if no unit waits for it', asy
   ]);
 });
 
-test('to forget a machine ends its cause, until it comes back and dies again', async () => {
+test('to forget a machine ends its problem, until it comes back and dies again', async () => {
   await c.client.setNotify({ webhook: hook.url, format: 'text' });
   await c.made.cutPower(1);
   await c.until(() => hook.got[0]);
@@ -155,7 +155,7 @@ test('reads of metrics, status and the web UI evaluate no settled unit again', a
   amend('/muster/unit/shop.service', { project: { name: 'shop', revision: 1 } });
   amend('/muster/project/shop', { written: 1 });
   const views = [c.view, await c.made.api.cluster.units.cluster()];
-  // The scheduler asks for the home of each unit that it evaluates or plans.
+  // The scheduler asks for the pin of each unit that it evaluates or plans.
   const evaluated: string[] = [];
   for (const view of views) {
     const has = (name: string): boolean => evaluated.push(name) < 0;

@@ -41,7 +41,7 @@ interface Leading {
 
 export interface AlertsComponent {
   readonly test: TestWebhookSender;
-  /** Reports the causes, and exports them as a metric, until the signal aborts. Never rejects. */
+  /** Reports the problems, and exports them as a metric, until the signal aborts. Never rejects. */
   whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
   /** Reports a lost majority of etcd from this server, until the signal aborts. Never rejects. */
   watchMajority(server: { machine: string; state: string }, signal: AbortSignal): Promise<void>;

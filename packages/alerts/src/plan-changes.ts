@@ -4,7 +4,7 @@ import type { AlertSubject } from './subjects.ts';
 /** The problems of the cluster at one moment, by subject key. */
 export interface ProblemSnapshot {
   readonly subjects: ReadonlyMap<string, AlertSubject>;
-  /** True if some causes cannot be observed now. No open cause is then reported as ended. */
+  /** True if some problems cannot be observed now. No open problem is then reported as ended. */
   readonly isPartial: boolean;
 }
 
@@ -31,7 +31,9 @@ const maxUnsent = 200;
  * Limits the changes queued in one pass, so that the queue cannot overflow while delivery works.
  */
 const maxChangesAtOnce = 25;
-/** Limits open causes, so that the record fits into etcd. Units may use only part of the limit. */
+/**
+ * Limits open problems, so that the record fits into etcd. Units may use only part of the limit.
+ */
 const maxOpen = { units: 500, all: 1000 };
 
 /** Advances each problem's timers by `ms`, assuming no change since the previous observation. */

@@ -167,7 +167,7 @@ test('1,000 instances that fail in different ways give one change', async () => 
   expect(c.calls).toMatchObject([{ unsent: [{ key: 'unit/web@.service' }] }]);
 });
 
-test('short causes that are far apart, and those of a planned reboot, are not reported', async () => {
+test('short problems that are far apart, and those of a planned reboot, are not reported', async () => {
   const c = await new Leaders().open();
   for (let round = 0; round < 3; round += 1) {
     await c.fail(['a'], 45);
@@ -178,7 +178,7 @@ test('short causes that are far apart, and those of a planned reboot, are not re
   expect(c.changes).toEqual([]);
 });
 
-test('no cause ends while some cannot be seen', async () => {
+test('no problem ends while some cannot be seen', async () => {
   const c = await new Leaders().open();
   await c.fail(['a'], 90);
   c.isPartial = true;

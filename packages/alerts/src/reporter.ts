@@ -25,8 +25,8 @@ interface ReporterOptions extends ClockAndLog {
 
 const passMs = 5000;
 /**
- * Causes are also recomputed this often, because some appear without any write to etcd, such as an
- * expiring certificate or an unresponsive etcd member.
+ * Problems are also recomputed this often, because some appear without any write to etcd, such as
+ * an expiring certificate or an unresponsive etcd member.
  */
 const observeAgainMs = 60_000;
 const retryBackoffMs = { least: 30_000, most: 300_000 };

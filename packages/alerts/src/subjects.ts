@@ -12,14 +12,14 @@ export interface AlertSubject extends OngoingAlert {
 }
 
 /**
- * Only these causes share the alert key `machine/ID`. Otherwise an open alert about a minor problem
- * would suppress the alert that the machine is lost.
+ * Only these problems share the alert key `machine/ID`. Otherwise an open alert about a minor
+ * problem would suppress the alert that the machine is lost.
  */
 const lostMachineCodes = new Set(['machine-absent', 'server-down', 'server-address']);
 const maxLength = { title: 200, why: 500 };
 
 /**
- * Merges causes about the same thing into one subject, which gets the first cause's texts.
+ * Merges problems about the same thing into one subject, which gets the first problem's texts.
  * @param names - validated host names, by machine id
  */
 export function groupProblemsBySubject(

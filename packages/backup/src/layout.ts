@@ -1,7 +1,7 @@
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 
 /**
- * The files in a backup's archive, in order. Each tree has a manifest and contents, which are its
+ * The files in a backup's archive, in order. Each bundle has a manifest and contents, which are its
  * files concatenated, without those that the backup already contains.
  */
 export const archiveEntryNames = {
@@ -23,12 +23,12 @@ export function checksumLine(sha256: string, name: string): string {
   return `${sha256}  ${name}\n`;
 }
 
-/** Tracks the offset of each distinct file in the concatenated contents of all trees. */
+/** Tracks the offset of each distinct file in the concatenated contents of all bundles. */
 export class FileOffsetIndex {
   readonly #offsets = new Map<string, number>();
   #bytes = 0;
 
-  /** Adds the next tree, and returns the files that make up its contents. */
+  /** Adds the next bundle, and returns the files that make up its contents. */
   add({ entries }: Manifest): { readonly files: readonly FileEntry[]; readonly bytes: number } {
     const before = this.#bytes;
     const files: FileEntry[] = [];
@@ -41,7 +41,7 @@ export class FileOffsetIndex {
     return { files, bytes: this.#bytes - before };
   }
 
-  /** Returns the offset of a file, whose tree must have been added before. */
+  /** Returns the offset of a file, whose bundle must have been added before. */
   offsetOf(file: FileEntry): number {
     return this.#offsets.get(keyOf(file)) ?? this.#bytes;
   }

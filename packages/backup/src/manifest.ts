@@ -6,7 +6,7 @@ export const backupFormatVersion = 1;
 /** The content of `manifest.json`, the first file of a backup. */
 export interface BackupManifest {
   readonly format: number;
-  /** The contents of the backup. `files` means that it also has the trees of `Files=`. */
+  /** The contents of the backup. `files` means that it also has the bundles of `Files=`. */
   readonly parts: readonly ('etcd' | 'files')[];
   /** The id from the `cluster` record, and the cluster's human-readable name. */
   readonly cluster: { readonly id: string; readonly name: string };
@@ -16,13 +16,13 @@ export interface BackupManifest {
   readonly versions: { readonly muster: string; readonly etcd: string };
   /** Set if the etcd member knew of no leader, so that another one may have had newer data. */
   readonly lacksMajority?: true;
-  /** The trees that unit files name but the server could not get. Absent if there are none. */
+  /** The bundles that unit files name but the server could not get. Absent if there are none. */
   readonly missingTrees?: readonly MissingBundle[];
 }
 
 export interface MissingBundle {
   readonly digest: Digest;
-  /** The units that use the tree. Empty if only unused revisions of projects name it. */
+  /** The units that use the bundle. Empty if only unused revisions of projects name it. */
   readonly units: readonly string[];
 }
 

@@ -25,7 +25,7 @@ interface BackupContents {
 
 export interface BundleToPack {
   readonly manifest: Manifest;
-  /** Works like `TreeStore.send`. */
+  /** Works like `BundleStore.send`. */
   readonly send: (selection: FileSelection) => AsyncIterable<Uint8Array>;
 }
 

@@ -40,9 +40,9 @@ export interface CheckedBackup {
   readonly snapshotBytes: number;
   readonly bundles: readonly {
     readonly digest: Digest;
-    /** The size of the tree's files, including those that it shares with other trees. */
+    /** The size of the bundle's files, including those that it shares with other bundles. */
     readonly bytes: number;
-    /** The estimated disk space that the tree needs in a store that has the preceding trees. */
+    /** The estimated disk space that the bundle needs in a store that has the preceding bundles. */
     readonly diskBytes: number;
   }[];
 }

@@ -39,7 +39,7 @@ function changeSnapshotHeader(fields: { path: string; size: number }): void {
   });
 }
 
-test('a backup gives its snapshot and its trees back, also twice', async () => {
+test('a backup gives its snapshot and its bundles back, also twice', async () => {
   await writeBackup(at('b'), { bundles, manifest: { savedAt: 1000 } });
   await unpack();
   const unpacked = await unpack();
@@ -57,12 +57,12 @@ test('a backup gives its snapshot and its trees back, also twice', async () => {
   for (const { digest } of bundles) expect(digestAt(store.pathOf(digest))).toBe(digest);
 });
 
-test('a file that several trees have is in the backup once', async () => {
+test('a file that several bundles have is in the backup once', async () => {
   await writeBackup(at('b'), { bundles });
   expect(statSync(at('b')).size).toBeLessThan(big.length * 1.1);
 });
 
-test('the room that the trees need counts a shared file once, and each file as a block', async () => {
+test('the room that the bundles need counts a shared file once, and each file as a block', async () => {
   await writeBackup(at('b'), { bundles: [bundleOf({ big }), bundleOf({ big, a: 'a', b: 'b' })] });
   const [first, second] = (await unpack()).bundles.map(({ diskBytes }) => diskBytes);
   expect(first).toBeGreaterThanOrEqual(big.length);

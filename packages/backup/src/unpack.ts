@@ -22,7 +22,9 @@ interface UnpackOptions extends ReadBackupOptions {
 export interface UnpackedBackup extends CheckedBackup {
   /** The snapshot of etcd, with its checksum at the end. */
   readonly snapshotPath: string;
-  /** Has the file `contents`, and each tree's manifest in a file named by its index in `trees`. */
+  /**
+   * Has the file `contents`, and each bundle's manifest in a file named by its index in `bundles`.
+   */
   readonly bundlesDirectory: string;
 }
 
@@ -77,7 +79,7 @@ export async function unpackBackup(options: UnpackOptions): Promise<UnpackedBack
 }
 
 /**
- * Adds the trees of a backup to a store. Those that it has already are left as they are.
+ * Adds the bundles of a backup to a store. Those that it has already are left as they are.
  * @throws {FilesNoSpaceError}
  */
 export async function restoreBundles(

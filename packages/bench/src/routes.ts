@@ -22,7 +22,7 @@ const outageMs = 10 * 60_000;
 const certificateSeconds = 120;
 const succeeded: Ran = { status: 0, stdout: '', stderr: '' };
 
-/** Measures what the visitors of a route notice of changes, with three entry machines. */
+/** Measures what the visitors of a route notice of changes, with three ingress machines. */
 export function routeRows(lab: Lab, add: AddRows): Promise<void> {
   return withOutside(lab, async (outside) => {
     // Machine 1 stays up for musterctl and the WebSocket, so the shop runs on the others.

@@ -107,7 +107,7 @@ export interface Note {
 
 /**
  * What a client does to a unit. `stop` is `musterctl unload`, and `halt` is `musterctl stop`.
- * `replace` submits a changed unit file, and `roll` does so as a rolling change. `hand-stop` is
+ * `replace` submits a changed unit file, and `roll` does so as a rolling update. `hand-stop` is
  * systemctl without muster.
  */
 export type Action =

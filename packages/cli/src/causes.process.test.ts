@@ -43,7 +43,7 @@ test('status names a crash loop and a sticky unit without its machine, with what
   expect(JSON.parse((await status(['-o', 'json'])).out)).toMatchObject({ causes, totalCauses: 2 });
 });
 
-test('a stuck rollout is one cause with its failed unit, and a drain is none', async () => {
+test('a stuck rollout is one problem with its failed unit, and a drain is none', async () => {
   await made.api.request('PUT', `/v1/machines/${idOf(0)}/drain`, { body: {} });
   made.leave('web.service');
   await made.rollOut('shop', 'shop.service');
@@ -59,7 +59,7 @@ test('a stuck rollout is one cause with its failed unit, and a drain is none', a
   ]);
 });
 
-test('while etcd is silent, status shows the causes that were known last and ends with 3', async () => {
+test('while etcd is silent, status shows the problems that were known last and ends with 3', async () => {
   made.report('web.service', { activeState: 'inactive', subState: 'dead' });
   await status();
   made.api.cluster.store.outage(true);
@@ -81,7 +81,7 @@ test('the status of a service says that it has ended', async () => {
   });
 });
 
-test('with a musterd that has no causes, status prints all its other lines', async () => {
+test('with a musterd that cannot list problems, status prints all its other lines', async () => {
   made.fail('web.service', 1);
   const older = createServer(({ url = '' }, res) => {
     const options = { socketPath: made.api.socketPath, path: url.replace('/causes', '/unknown') };

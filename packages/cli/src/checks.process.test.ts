@@ -78,7 +78,7 @@ test('the status of a unit that is up again names its last crash', async () => {
   );
 });
 
-test('a stored failure is a cause while all copies are up, and has events until its end', async () => {
+test('a stored failure is a problem while all copies are up, and has events until its end', async () => {
   const { store, units } = made.api.cluster;
   const good = (await units.detail(webs[0]))?.unit.hash ?? '';
   const file = '[Service]\nExecStart=/bin/bad\n';

@@ -253,7 +253,7 @@ describe('a sticky unit', () => {
     expect(err).toContain('any data of pg@1.service stay on host-56');
   });
 
-  test('keeps its home through destroy and leave, until the machine is forgotten', async () => {
+  test('keeps its pin through destroy and leave, until the machine is forgotten', async () => {
     expect((await cli.musterctl('destroy', 'db')).err).toContain(
       'any data of db.service stay on host-12',
     );

@@ -122,7 +122,7 @@ describe('a URL', () => {
     expect((await manifestOf('a')).entries).toMatchObject([{ path: '', isExecutable }]);
   });
 
-  test('can be planned by a reader, who may ask nothing about trees', async () => {
+  test('can be planned by a reader, who may ask nothing about bundles', async () => {
     await run(submit);
     write({ 'units/b.service': `${readFileSync(at('a.service'), 'utf8')}Files=c:/etc/c\n` });
     write({ 'units/c': 'x'.repeat(1024) });

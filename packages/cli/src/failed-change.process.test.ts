@@ -32,7 +32,7 @@ async function failChange(invocationId: string | null = null, instances = '1,2')
   await cluster.units.writeChange({ name: 'web@.service', expect: 0, record });
 }
 
-test('scale and start say that an instance gets the last good file', async () => {
+test('scale and start say that an instance gets the last healthy version', async () => {
   await failChange();
   const note = (n: number): string =>
     `note: the change of web@.service has failed, so web@${n}.service gets the last good file.\n`;
@@ -58,7 +58,7 @@ test('an older leader is asked for nothing that it would not carry out', async (
     expect(await cluster.unit(`web@${n}.service`)).not.toHaveProperty('rolling');
 });
 
-test('a rolling change that has failed shows the journal of that run', async () => {
+test('a rolling update that has failed shows the journal of that run', async () => {
   await failChange('a'.repeat(32));
   await cli().server.close();
   cli().server = cli().createServer(m1, {

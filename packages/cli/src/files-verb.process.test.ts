@@ -8,7 +8,7 @@ const current = useCliCluster();
 const keys = createKeyBuilder('/muster');
 const [old, shop] = ['1'.repeat(64), '2'.repeat(64)];
 
-test('files lists the trees that units use first', async () => {
+test('files lists the bundles that units use first', async () => {
   const { store } = current().cluster;
   const file = `${simple}\n[X-Fleet]\nFiles=dist:/opt/shop\n\n[X-Files]\nTree=sha256:${shop}:/opt/shop\n`;
   const hash = hashUnitFile(parseUnitFile(file));

@@ -57,7 +57,7 @@ test('files are sent after consent, once, and then only those that changed', asy
   expect(proxy.calls.filter((call) => call.endsWith('/missing'))).toHaveLength(1);
 });
 
-test('a file that is in two trees travels once', async () => {
+test('a file that is in two bundles travels once', async () => {
   write({ 'units/web.service': `${web}Files=../dist/web:/opt/web\n` });
   expect((await run(apply)).out).toMatch(/; 3K to send\nSent 3K\./);
 });
@@ -198,7 +198,7 @@ test.each([apply, 'submit units/web.service'])('`%s` sends lost files again', as
   expect(await current().bundleReplicas.storeOf(m1).list()).toEqual([digest]);
 });
 
-test('lost files are sent again although their keeper has not noticed the loss', async () => {
+test('lost files are sent again although their replica has not noticed the loss', async () => {
   await run(apply);
   const { bundleReplicas, cluster } = current();
   const digest = await digestOf('dist');
@@ -212,7 +212,7 @@ test('lost files are sent again although their keeper has not noticed the loss',
 test.each([
   [apply, 'POST /v1/projects/shop/revisions'],
   ['submit units/web.service', 'POST /v1/units'],
-])('`%s` sends again if the tree is collected before the text is stored', async (line, call) => {
+])('`%s` sends again if the bundle is collected before the text is stored', async (line, call) => {
   proxy.before = async (seen) => {
     if (seen !== call) return;
     proxy.before = () => {};
@@ -289,7 +289,7 @@ test.each(['plan units', apply, 'start units/web.service', 'load units', 'verify
   },
 );
 
-test('a tree gets the mount points that lie in it', async () => {
+test('a bundle gets the mount points that lie in it', async () => {
   write({ 'units/web.service': `${web}Files=conf:/opt/shop/etc/conf\n`, 'units/conf': 'a' });
   await run('submit units/web.service');
   const [digest = ''] = await bundlesOf('web');
@@ -329,7 +329,7 @@ test('the output of cat can be used again, and never hides a changed source', as
   expect((await run('verify units/web.service')).out).toContain('units/web.service:10: ');
 });
 
-test('such a text also works if a machine has its tree, but a restore has lost the record', async () => {
+test('such a text also works if a machine has its bundle, but a restore has lost the record', async () => {
   await run('submit units/web.service');
   write({ 'far/away/kept.service': (await run('cat web')).out });
   const { cluster, bundleReplicas } = current();
@@ -391,7 +391,7 @@ describe('a plain service with a relative EnvironmentFile=', () => {
   });
 });
 
-test('a unit without files asks nothing about trees', async () => {
+test('a unit without files asks nothing about bundles', async () => {
   write({ 'units/web.service': simple });
   await run(apply);
   expect(proxy.calls.filter((call) => call.includes('trees'))).toEqual([]);

@@ -48,7 +48,7 @@ export function projectClient(
     failedChanges: () => json<FailedChangesBody>('GET', '/v1/failed-changes'),
     /** Retries the failed changes of a project's rollout. Does not wait for the result. */
     retryProject: (project: string) => json<RolloutRetryBody>('POST', `${path(project)}/retry`),
-    /** Like `retryProject`, for the rolling change of a unit or template. */
+    /** Like `retryProject`, for the rolling update of a unit or template. */
     retryUnit: (name: string) =>
       json<RolloutRetryBody>('POST', `/v1/units/${encodeURIComponent(name)}/retry`),
     revisions: (project: string) => json<ProjectRevisionsBody>('GET', `${path(project)}/revisions`),

@@ -21,7 +21,7 @@ export interface ApiClientOptions extends ConnectionTarget {
   readonly trace?: (text: string) => void;
   /** Opens the connections, for example through ssh. If absent, they are direct. */
   readonly dialer?: Dialer;
-  /** Set if the caller is a machine. Requests for trees then use only the callee's own disk. */
+  /** Set if the caller is a machine. Requests for bundles then use only the callee's own disk. */
   readonly isPeer?: boolean;
   /** An agent with keep-alive connections, for the calls that set `usesPool`. */
   readonly pool?: Agent;

@@ -11,7 +11,9 @@ export const maxGzippedManifestBytes = bundleLimits.manifestBytes;
 /** The size limit for a file selection or a JSON response, which is more than either needs. */
 const maxShortBytes = 1024 * 1024;
 
-/** Caches compressed manifests: musterctl sends each twice, and a keeper to many machines. */
+/**
+ * Caches compressed manifests: musterctl sends each twice, and a bundle replica to many machines.
+ */
 const packed = new WeakMap<Manifest, Promise<Uint8Array>>();
 
 /** Compresses a manifest with gzip for sending. */

@@ -41,7 +41,7 @@ test.each([
   }
 });
 
-test('an older musterd does not seem to have no trees', async () => {
+test('an older musterd does not seem to have no bundles', async () => {
   await expect(client.bundle('0'.repeat(64))).rejects.toMatchObject(tooOld);
   await expect(client.bundleManifest('0'.repeat(64))).rejects.toMatchObject(tooOld);
 });

@@ -6,7 +6,7 @@ import { parseJsonResponse, streamResponseBody } from './read-response.ts';
 import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
 export interface BundleUploadOptions {
-  /** The `downloadKey` of each URL from which the tree was downloaded. */
+  /** The `downloadKey` of each URL from which the bundle was downloaded. */
   readonly downloads?: readonly string[];
   readonly signal?: AbortSignal | undefined;
 }
@@ -44,20 +44,20 @@ export function bundleClient(
   };
   return {
     bundles: () => json<BundlesBody>('GET', '/v1/trees').catch(explainAge),
-    /** Returns the record of a tree and the machines that have it, or null if it is unknown. */
+    /** Returns the record of a bundle and the machines that have it, or null if it is unknown. */
     bundle: (digest: Digest, signal?: AbortSignal) =>
       json<BundleBody>('GET', `/v1/trees/${digest}`, undefined, signal)
         .catch(nullOnErrorCode('not-found'))
         .catch(explainAge),
     /**
-     * @throws {ApiError} `not-found` if no machine that was asked has the tree
+     * @throws {ApiError} `not-found` if no machine that was asked has the bundle
      * @throws {InvalidInputError} if the answer is not that manifest
      */
     bundleManifest: async (digest: Digest, signal?: AbortSignal): Promise<Manifest> => {
       const answer = stream({ method: 'GET', path: pathOf(digest, '/manifest'), signal });
       return (await bodies()).readManifest(answer, digest);
     },
-    /** Returns the files that the cluster lacks, which `putTree` must upload. Stores nothing. */
+    /** Returns the files that the cluster lacks, which `putBundle` must upload. Stores nothing. */
     missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<FileSelection> => {
       const path = pathOf(manifest.digest, '/missing');
       const { gzipManifest, readFileSelection } = await bodies();
@@ -65,7 +65,7 @@ export function bundleClient(
       return readFileSelection(stream({ method: 'POST', path, upload, signal }), manifest);
     },
     /**
-     * Uploads a tree, and waits until it is stored safely. Errors of `chunks` are rethrown.
+     * Uploads a bundle, and waits until it is stored safely. Errors of `chunks` are rethrown.
      * @throws {ApiError} `tree-missing` if other files are missing by now: call `missingFiles`
      *   again
      */
@@ -82,7 +82,8 @@ export function bundleClient(
       return parseJsonResponse<BundleStoredBody>(transport, answer.toString());
     },
     /**
-     * Yields the chunks of a `TreeContentStream`, which the caller has to check. The first read sends the request.
+     * Yields the chunks of a `BundleContentStream`, which the caller has to check. The first read
+     * sends the request.
      * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
     readBundle: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>

@@ -39,7 +39,7 @@ export function createExecRunner(
     checkConfinedUnit: async (unit, { hash, text }) => {
       if (!matchesUnitFileHash(text, hash))
         return 'its file was changed on this machine: restart it';
-      // The installed file also has mounts for its trees, which the confinement rules forbid.
+      // The installed file also has mounts for its bundles, which the confinement rules forbid.
       const stored = bundlesNamedIn(text).length === 0 ? text : await storedText(hash);
       return checkConfinedUnit(unit, stored, hostClash);
     },

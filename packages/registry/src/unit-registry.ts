@@ -65,7 +65,7 @@ interface UnitRegistryOptions extends StoreContext {
 }
 
 const getsPerTxn = 100;
-/** Each sticky unit's home takes up to two of a transaction's 128 compares. */
+/** Each sticky unit's pin takes up to two of a transaction's 128 compares. */
 const pinsPerTxn = 60;
 /** A read at a fixed revision is retried if a compaction removes that revision meanwhile. */
 const maxDetailAttempts = 3;

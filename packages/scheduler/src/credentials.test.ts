@@ -133,7 +133,7 @@ test('a value without restarts, or of another credential, changes nothing', () =
   expect(world.cluster.plan()).toMatchObject({ changes: [], wakeAt: null });
 });
 
-test('a rolling change at the same time shares the budget and the restarts', () => {
+test('a rolling update at the same time shares the budget and the restarts', () => {
   const world = start(instances);
   set(world);
   for (const name of instances) world.cluster.roll(name, textOf('', 'Nice=1'));

@@ -120,7 +120,7 @@ test('a global unit changes machine by machine', () => {
   expect(files).toEqual([true, false, false, false]);
 });
 
-test('a rolling change goes on with another leader after each of its writes', () => {
+test('a rolling update goes on with another leader after each of its writes', () => {
   for (const fleet of ['', 'MaxUnavailable=0']) {
     for (let change = 0; change < 20; change += 1) {
       const world = clusterWith(fleet);
@@ -136,7 +136,7 @@ test('a rolling change goes on with another leader after each of its writes', ()
   }
 });
 
-test('a drain and a rolling change share one budget', () => {
+test('a drain and a rolling update share one budget', () => {
   const world = clusterWith('OnPartition=stop');
   for (const name of names) world.cluster.roll(name, next('OnPartition=stop'));
   world.cluster.drain('m1');
@@ -243,7 +243,7 @@ test('a unit that fails where only its new file may be goes on where it was', ()
   expect(cluster.moves?.moves).toMatchObject([{ isOver: true }]);
 });
 
-test('with MaxUnavailable=0 the next instance waits until the one before has proven itself', () => {
+test('with MaxUnavailable=0 the next instance waits until the one before is available', () => {
   const world = clusterWith('MaxUnavailable=0\nMinReadySec=20');
   for (const name of names) world.cluster.roll(name, next('MaxUnavailable=0\nMinReadySec=20'));
   const counts: number[] = [];

@@ -37,7 +37,7 @@ function pinOf({ cluster }: MovingCluster): string | undefined {
   return cluster.pins.get(db)?.machine;
 }
 
-test('the home is written with the first assignment, and later changes compare it', () => {
+test('the pin is written with the first assignment, and later changes compare it', () => {
   const cluster = new PlannedCluster().machine('m1').unit(db, 'Sticky=yes');
   expect(cluster.applyPlan().changes).toMatchObject([
     { assign: [{ machine: 'm1' }], pinRevision: 0, pin: { machine: 'm1', hostname: 'm1' } },
@@ -115,7 +115,7 @@ test('after destroy it waits for its machine, says so, and comes back to it', ()
   expect(visited(world)).toEqual(['m1']);
 });
 
-test('it waits if its home cannot be read', () => {
+test('it waits if its pin cannot be read', () => {
   const world = start();
   world.cluster.pins.delete(db);
   world.cluster.corrupt.push({ key: `/muster/home/${db}`, problem: 'not JSON' });
@@ -128,14 +128,14 @@ test.each<[string, (cluster: PlannedCluster) => unknown]>([
   ['is on an absent machine', (c) => c.lose('m1').unit(db, 'Sticky=yes')],
   ['waits for its turn on an absent machine', (c) => c.lose('m1').roll(db, textOf('Sticky=yes'))],
   ['has to leave', (c) => c.unit(db, otherDisk)],
-])('a unit that gains the option while it %s is at home where it was', (_, change) => {
+])('a unit that gains the option while it %s is pinned where it was', (_, change) => {
   const world = start('');
   change(world.cluster);
   world.finish();
   expect(pinOf(world)).toBe('m1');
 });
 
-test('a unit that loses the option loses its home', () => {
+test('a unit that loses the option loses its pin', () => {
   const world = start();
   world.cluster.unit(db, 'Sticky=no');
   expect(world.history(db)).toEqual(['m1']);
@@ -181,7 +181,7 @@ test('it returns to its data if the target of its move vanishes', () => {
 });
 
 test.each([true, false])(
-  'it follows a home that a user has set (the old machine is back: %s)',
+  'it follows a pin that a user has set (the old machine is back: %s)',
   (isBack) => {
     const world = start();
     const { cluster } = world;
@@ -193,7 +193,7 @@ test.each([true, false])(
   },
 );
 
-test('without a home, the unit goes to the machine that has a note of its data', () => {
+test('without a pin, the unit goes to the machine that has a note of its data', () => {
   const cluster = new PlannedCluster().machine('m1').machine('m2').unit(db, 'Sticky=yes');
   const notes = { homes: [{ unit: db, machine: 'm2', revision: 900 }], credentials: [], runs: [] };
   for (const [id, machine] of cluster.machines)

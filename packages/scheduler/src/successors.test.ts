@@ -93,7 +93,7 @@ test('nothing is left of a unit that is destroyed meanwhile', () => {
   expect([roles('m1', 'm2'), cluster.moves]).toEqual([[], null]);
 });
 
-test('in a rolling change the successor gets the new file, and the old copy keeps its own', () => {
+test('in a rolling update the successor gets the new file, and the old copy keeps its own', () => {
   const before = cluster.units.get(db)?.hash;
   cluster.roll(db, container('MachineMetadata=name=m3').replace('db:1', 'db:2'));
   expect(roles('m1')).toEqual(['m1 holder launched', 'm3 successor loaded']);

@@ -134,7 +134,7 @@ async function useVerb(units: UnitRegistry, name: string, verb: 'start' | 'stop'
   return request(units, { name, ...wanted });
 }
 
-/** Makes a rolling change of a unit, or of all instances of its template that exist. */
+/** Makes a rolling update of a unit, or of all instances of its template that exist. */
 async function changeInTurn(
   units: UnitRegistry,
   { type, unit, version }: Operation,

@@ -24,7 +24,7 @@ type Fields = Readonly<Record<string, unknown>>;
 /** The records `moves`, `rebalance` and `maintenance/` in the store, read without muster's code. */
 export class MoveRecords {
   readonly #now: () => number;
-  /** By record: `moves` has those of drains, users and rolling changes. */
+  /** By record: `moves` has those of drains, users and rolling updates. */
   readonly #moves: Record<'moves' | 'rebalance', readonly Move[]> = { moves: [], rebalance: [] };
   /** Unit → the last move that it was part of. */
   readonly #lastMoves = new Map<string, { readonly move: Move; endedAt: number | null }>();
@@ -58,7 +58,7 @@ export class MoveRecords {
       });
   }
 
-  /** Whether a rolling change has ended because a unit ran on no other machine. */
+  /** Whether a rolling update has ended because a unit ran on no other machine. */
   hasGivenUp(units: readonly string[]): boolean {
     return this.#moves.moves.some(
       (move) => move.isOver && move.units.some((u) => units.includes(u)),

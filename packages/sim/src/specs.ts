@@ -71,7 +71,7 @@ export function drainMsOf({ drainSec, check }: Spec): number | null {
   return drainSec === null ? (check === null ? null : 30_000) : drainSec * 1000;
 }
 
-/** Returns when an instance that has run with this file may get its last good file again. */
+/** Returns when an instance that has run with this file may get its last healthy version again. */
 export function wayBackOf(spec: Spec): 'at-once' | 'elsewhere' | 'never' {
   if (spec.kind === 'oneshot' || spec.rollback === 'no') return 'never';
   if (spec.rollback === 'yes') return 'at-once';

@@ -72,7 +72,7 @@ export class World {
   readonly placements = new Map<string, Readonly<Record<string, unknown>>>();
   /** Unit → the machine in its `home/` record. */
   readonly pins = new Map<string, string>();
-  /** Unit → the last home that a user has given it while no present machine had it. */
+  /** Unit → the last pin that a user has given it while no present machine had it. */
   readonly chosenPins = new Map<string, { readonly machine: string; readonly at: number }>();
   /** Machine → when a user last had it forgotten. */
   readonly forgottenAt = new Map<string, number>();

@@ -7,7 +7,7 @@ export interface BundleMetricsRecorder {
   /** Counts the compressed bytes that were fetched from or sent to other machines. */
   readonly transferred: (direction: (typeof directions)[number], bytes: number) => void;
   readonly failed: (reason: (typeof reasons)[number]) => void;
-  /** @param bytes - the sum of the sizes of those trees that have a record */
+  /** @param bytes - the sum of the sizes of those bundles that have a record */
   readonly stored: (bundles: number, bytes: number) => void;
 }
 

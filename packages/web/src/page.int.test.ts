@@ -71,7 +71,7 @@ test('a unit and a machine show what is used', async () => {
   await sees(page, '.use', /api@1.*limit\s*-.*OOM\s*2.*api@2/);
 });
 
-test('the verdict follows the cluster, with one card for each cause', async () => {
+test('the verdict follows the cluster, with one card for each problem', async () => {
   await show(3, 21);
   expect(page.url()).toMatch(/\/#\/$/);
   for (const instance of [1, 2, 3]) cluster.fail(`thumbs@${instance}.service`, 203, 'no such file');

@@ -98,7 +98,7 @@ const unmade: ProbeFailure = {
 
 /**
  * Handles a probe that the machine could not make. That changes nothing, except that a check which
- * has had no result for `CheckStartSec=` fails, because a start or a rolling change waits for it.
+ * has had no result for `CheckStartSec=` fails, because a start or a rolling update waits for it.
  * @param voidMs - for how long no probe could be made
  */
 export function tallyAfterUnusableProbe(

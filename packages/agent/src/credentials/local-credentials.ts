@@ -23,7 +23,7 @@ export interface LocalCredentialsOptions extends ClockAndLog {
 
 /**
  * For this long, failing fetches count as an outage, since a server may be restarting or lagging.
- * After that they become a problem of the unit, which stops a rolling change.
+ * After that they become a problem of the unit, which stops a rolling update.
  */
 const outageGraceMs = 10_000;
 /** A failure counts as the first one again after this pause, which is longer than any backoff. */

@@ -115,7 +115,9 @@ function shownDownload(download: PendingDownload | undefined): PendingDownload |
   return { ...download, pulling: withShortDigests(download.pulling) };
 }
 
-/** Truncates tree digests, since deployers see all states and could mount a tree by its digest. */
+/**
+ * Truncates bundle digests, since deployers see all states and could mount a bundle by its digest.
+ */
 function withShortDigests(text: string): string {
   const stored = `(/trees/|/objects/|${bundleImageRepository}:)([0-9a-f]{12})[0-9a-f]{52}`;
   return text.replace(new RegExp(stored, 'g'), '$1$2');

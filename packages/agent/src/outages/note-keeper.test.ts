@@ -52,7 +52,7 @@ function start(saved: MachineNotes | null, files = new Map<string, number>()) {
   };
 }
 
-test('a machine notes the data that it gets and hands over, until the home is removed', async () => {
+test('a machine notes the data that it gets and hands over, until the pin is removed', async () => {
   const see = start(null);
   expect((await see(['m2', 5])).saved).toBeNull();
   expect((await see(['m1', 10])).saved?.homes).toEqual([noteOn('m1', 10)]);
@@ -60,7 +60,7 @@ test('a machine notes the data that it gets and hands over, until the home is re
   expect(await see(null)).toEqual({ saved: notesOf({}) });
 });
 
-test('a note outlives a restored home, but not one that is written after the restore', async () => {
+test('a note outlives a restored pin, but not one that is written after the restore', async () => {
   const notes = notesOf({ homes: [noteOn('m2', 20)] });
   const see = start(notes);
   expect(await see(['m1', 10], { ...restored, isOnHold: true })).toEqual({
@@ -73,7 +73,7 @@ test('a note outlives a restored home, but not one that is written after the res
   });
 });
 
-test('a new cluster is told of the data, and its own home replaces the note', async () => {
+test('a new cluster is told of the data, and its own pin replaces the note', async () => {
   const notes = notesOf({ homes: [noteOn('m1', 500)] });
   const see = start(notes);
   expect((await see(null)).published).toEqual(notes);

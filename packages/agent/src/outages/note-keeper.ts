@@ -41,7 +41,7 @@ export class MachineNoteKeeper {
   #notes: MachineNotes;
   #saved: MachineNotes;
   #published: MachineNotes;
-  /** The homes of the last pass. One that has gone since was removed on purpose. */
+  /** The pins of the last pass. One that has gone since was removed on purpose. */
   #seen: ReadonlyMap<string, StickyPin> = new Map();
 
   constructor(options: NoteKeeperOptions) {

@@ -14,7 +14,7 @@ import type { BundleEntriesByPath, Manifest, BundleMountHost } from '@muster/cor
 import { mountDestinationsOnHost } from './placed-unit.ts';
 import type { UnitWithLocalPaths } from './placed-unit.ts';
 
-/** Returns the entries of a source's tree, indexed by path. */
+/** Returns the entries of a source's bundle, indexed by path. */
 type EntryLookup = (place: string) => BundleEntriesByPath;
 
 /**
@@ -28,7 +28,7 @@ export async function checkFileMounts(
   host: BundleMountHost | undefined,
 ): Promise<void> {
   const { file, layout } = placed;
-  // Index trees lazily: one can have 200,000 entries, and most units need only its root.
+  // Index bundles lazily: one can have 200,000 entries, and most units need only its root.
   const known = new Map<string, BundleEntriesByPath>();
   const entriesAt = (place: string): BundleEntriesByPath => {
     const entries = known.get(place) ?? indexEntriesByPath(manifests.get(place)?.entries ?? []);

@@ -17,7 +17,7 @@ import type { PreparationAttempt, Provider } from './provider.ts';
 /** The minimum interval between progress reports, each of which is a write to etcd. */
 const reportEveryMs = 3_000;
 
-/** Fetches the trees of a unit's `Files=`, and rewrites its text to use their local paths. */
+/** Fetches the bundles of a unit's `Files=`, and rewrites its text to use their local paths. */
 export function fileBundleProvider(
   options: BundleMountOptions & { readonly clock: Clock },
 ): Provider {
@@ -55,13 +55,13 @@ export function fileBundleProvider(
   };
 }
 
-/** Returns the trees that the unit's file on disk uses, each with the name of its source. */
+/** Returns the bundles that the unit's file on disk uses, each with the name of its source. */
 function writtenBundles(
   unit: string,
   { bundles, unitHost }: BundleMountOptions,
 ): [string, Digest][] {
   const text = unitHost?.writtenText(unit) ?? '';
-  // Skip trees that the file names but does not mount: those of other architectures or an image.
+  // Skip bundles that the file names but does not mount: those of other architectures or an image.
   return bundleDigestsBySource(text).filter(
     ([, digest]) =>
       bundles !== undefined && text.includes(bundles.pathOf(digest).replaceAll('%', '%%')),
@@ -69,7 +69,8 @@ function writtenBundles(
 }
 
 /**
- * Gives changed files a new modification time, and lets SELinux execute the programs in new trees.
+ * Gives changed files a new modification time, and lets SELinux execute the programs in new
+ * bundles.
  * @param wasUp - whether the unit has run before, so that clients may have cached other contents
  */
 async function readyForUse(
@@ -89,10 +90,10 @@ async function readyForUse(
   }
 }
 
-/** Fetches all trees, and returns their manifests by the names of the sources. */
+/** Fetches all bundles, and returns their manifests by the names of the sources. */
 async function fetchAll(...call: Parameters<typeof fetchEach>): Promise<Map<string, Manifest>> {
   const manifests = await fetchEach(...call);
-  // Check a second time, because the first tree may have been lost while a later one was fetched.
+  // Check a second time, because the first bundle may have been lost while a later one was fetched.
   return manifests.size > 1 ? fetchEach(...call) : manifests;
 }
 

@@ -13,7 +13,7 @@ const manifest = makeManifest([
   { type: 'link', path: 'up', target: 'here/..' },
 ]);
 
-/** The tree of the first source is at /s/0, and so on. */
+/** The bundle of the first source is at /s/0, and so on. */
 const bundles: BundleProvider = {
   architecture: 'x86-64',
   pathOf: (digest) => `/s/${digest[0]}`,
@@ -71,7 +71,7 @@ test.each([
   expect(lines).toEqual([placed, 'Volume=/s/0:/opt/shop:ro,z']);
 });
 
-test('an image is named after its tree, and two in one tree differ', () => {
+test('an image is named after its bundle, and two in one bundle differ', () => {
   const own = place('[Container]\nImage=oci:./image');
   const name = `localhost/muster-files:${'0'.repeat(64)}`;
   expect(own.image).toEqual({ source: 'oci:/s/0', name });

@@ -31,7 +31,7 @@ import type {
 } from '@muster/core/files';
 
 export interface BundleMountOptions {
-  /** Without a tree store, units with `Files=` are reported as failed and are not started. */
+  /** Without a bundle store, units with `Files=` are reported as failed and are not started. */
   readonly bundles?: BundleProvider | undefined;
   /** Without this, destinations are not checked, and the system's service manager is assumed. */
   readonly unitHost?: BundleMountHost | undefined;
@@ -42,14 +42,17 @@ export interface UnitWithLocalPaths {
   /** The unit file as it is stored in etcd. */
   readonly file: UnitFile;
   readonly layout: MountLayout;
-  /** The digest of each source's tree for this architecture, by the source's name (`fileSourceName`). */
+  /**
+   * The digest of each source's bundle for this architecture, by the source's name
+   * (`fileSourceName`).
+   */
   readonly digests: ReadonlyMap<string, Digest>;
   /** The unit's text, rewritten to use the paths in the local file store. */
   readonly text: string;
   readonly image: ImageInBundle | null;
 }
 
-/** Resolves a unit's `Files=` to local paths, without reading trees. Errors are for the user. */
+/** Resolves a unit's `Files=` to local paths, without reading bundles. Errors are for the user. */
 export function resolveUnitBundlePaths(
   unit: string,
   text: string,

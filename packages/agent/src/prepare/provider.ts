@@ -42,7 +42,7 @@ export interface PreparationAttempt {
   readonly progress: (download: PendingDownload) => void;
   /** The unit file to write. It begins as the stored one. */
   text: string;
-  /** The container image that the unit brings along in a tree, if any. */
+  /** The container image that the unit brings along in a bundle, if any. */
   storedImage: Required<QuadletSource>['storedImage'];
   /** The service that podman has generated. Retries for the same file reuse it. */
   generated: string | null;

@@ -56,7 +56,7 @@ export function wasUnitOnMachine(
   return [...machines, ...left].some((each) => each.machine === machine);
 }
 
-/** Returns the digests of the trees that the stored revisions of a project name. */
+/** Returns the digests of the bundles that the stored revisions of a project name. */
 export function bundleDigestsOfProject(
   snapshot: ClusterSnapshot,
   project: string,

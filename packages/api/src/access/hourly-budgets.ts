@@ -19,7 +19,7 @@ const stores = {
 
 /**
  * Limits the bytes that a project's deployers write per hour, so that they cannot fill etcd or the
- * keepers. An hour begins with the first write. Each musterd counts on its own, in memory.
+ * bundle replicas. An hour begins with the first write. Each musterd counts on its own, in memory.
  */
 export class DeployerWriteBudgets {
   readonly #clock: Clock;

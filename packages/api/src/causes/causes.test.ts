@@ -69,7 +69,7 @@ describe('machines', () => {
     expect(await titles()).toEqual([`The clock of ${idOf(0)} is ahead`]);
   });
 
-  test('units that wait for an absent machine are in its cause, and then in that of the brake', async () => {
+  test('units that wait for an absent machine are in its problem, and then in that of the brake', async () => {
     await made.cutPower(1);
     expect(await problems()).toMatchObject([
       {
@@ -104,7 +104,7 @@ describe('machines', () => {
     expect(await problems()).toMatchObject([{ ...absent, why: 'it has the data of data.service' }]);
   });
 
-  test('a machine that reboots is no cause until its update has a problem', async () => {
+  test('a machine that reboots is not reported until its update has a problem', async () => {
     made.reboot(1, 'rebooting');
     await made.cutPower(1);
     expect(await titles()).toEqual([]);
@@ -112,7 +112,7 @@ describe('machines', () => {
     expect(await titles()).toEqual([`The update has stopped at ${idOf(1)}`]);
   });
 
-  test('a unit that a drain stops before it starts elsewhere is no cause', async () => {
+  test('a unit that a drain stops before it starts elsewhere is no problem', async () => {
     await made.api.request('PUT', `/v1/machines/${idOf(2)}/drain`, { body: {} });
     made.leave('web@3.service');
     expect(await read('/v1/states')).toMatchObject({
@@ -134,7 +134,7 @@ describe('units', () => {
     expect(await titles()).toEqual(stalled);
   });
 
-  test('a stalled start is no cause during a planned reboot, until that has a problem', async () => {
+  test('a stalled start is no problem during a planned reboot, until that has a problem', async () => {
     const starting = { activeState: 'activating', subState: 'start', since: 1 };
     made.report('db.service', { ...starting, wasUp: true });
     made.reboot(1, 'checking');
@@ -153,7 +153,7 @@ describe('units', () => {
     expect(await moves()).toMatchObject([{ units: ['db.service'] }]);
   });
 
-  test('a new unit is a cause only if no machine can take it', async () => {
+  test('a new unit is a problem only if no machine can take it', async () => {
     const gpu = `${file}[X-Fleet]\nMachineMetadata=gpu=yes\n`;
     await client.writeUnits([
       { name: 'new.service', file, desiredState: 'launched' },
@@ -162,7 +162,7 @@ describe('units', () => {
     expect(await titles()).toEqual(['gpu.service has no machine']);
   });
 
-  test('instances that fail differently are a cause each; a skipped unit is none', async () => {
+  test('instances that fail differently are a problem each; a skipped unit is none', async () => {
     made.fail('web@1.service', 1);
     made.fail('web@2.service', 203);
     made.report('web@3.service', { flapping: 7 });
@@ -199,7 +199,7 @@ describe('units', () => {
     expect(await problems()).toMatchObject(code === undefined ? [] : [{ code, why, example }]);
   });
 
-  test('the answer has at most 100 causes, with 20 units each', async () => {
+  test('the answer has at most 100 problems, with 20 units each', async () => {
     const instances = Array.from({ length: 30 }, (_, i) => `many@${i}.service`);
     for (const name of [...instances, ...Array.from({ length: 120 }, (_, i) => `u${i}.service`)]) {
       made.addUnit(name, 0);
@@ -216,12 +216,12 @@ describe('units', () => {
 });
 
 describe('the cluster', () => {
-  test('a missing leader and a record that cannot be read are causes', async () => {
+  test('a missing leader and a record that cannot be read are problems', async () => {
     made.api.cluster.store.put('/muster/leader', '{');
     expect(await titles()).toEqual(['There is no leader', '1 record in etcd cannot be read']);
   });
 
-  test('while etcd is silent, that is the first cause, and the others are those known last', async () => {
+  test('while etcd is silent, that is the first problem, and the others are those known last', async () => {
     made.fail('db.service', 1);
     const before = await read();
     made.api.cluster.store.outage(true);
@@ -237,7 +237,7 @@ describe('the cluster', () => {
 });
 
 describe('changes', () => {
-  test('a rebalance is a cause when it has failed', async () => {
+  test('a rebalance is a problem when it has failed', async () => {
     const rebalance = { origin: { by: 'root' }, limit: null, atOnce: 1, moved: 2, moves: [] };
     await made.api.cluster.rebalance(rebalance);
     expect(await titles()).toEqual([]);
@@ -245,7 +245,7 @@ describe('changes', () => {
     expect(await titles()).toEqual(['The rebalance has failed']);
   });
 
-  test('a rollout is a cause when it is stuck, and one with the unit that has failed', async () => {
+  test('a rollout is a problem when it is stuck, and one with the unit that has failed', async () => {
     await made.rollOut('shop', 'shop.service');
     made.report('shop.service', { activeState: 'activating', subState: 'start' });
     expect(await titles()).toEqual([]);
@@ -267,7 +267,7 @@ describe('changes', () => {
     ]);
   });
 
-  test('a rolling change outside a project is a cause when it is stuck', async () => {
+  test('a rolling update outside a project is a problem when it is stuck', async () => {
     await client.writeUnits(webs.map((name) => ({ name, restart: true, rolling: true })));
     const first = await made.api.cluster.assign('web@1.service', idOf(0));
     expect(await titles()).toEqual([]);
@@ -282,7 +282,7 @@ describe('changes', () => {
     ]);
   });
 
-  test('a rolling change that may not stop its unit is a cause of its own', async () => {
+  test('a rolling update that may not stop its unit is a problem of its own', async () => {
     made.addUnit('held.service', 0, { isPinned: true, fleet: 'MaxUnavailable=0' });
     await client.writeUnits([{ name: 'held.service', restart: true, rolling: true }]);
     expect(await problems()).toMatchObject([

@@ -29,7 +29,7 @@ async function problems(): Promise<ClusterProblemsBody['causes']> {
   return JSON.parse((await made.api.request('GET', path)).text).causes;
 }
 
-test('a keeper that lacks a tree is a cause only when it has had time to fetch it', async () => {
+test('a replica that lacks a bundle is a problem only when it has had time to fetch it', async () => {
   deploy(Date.now(), [0, 1]);
   expect(await problems()).toEqual([]);
   deploy(longAgo, [3]);
@@ -45,12 +45,12 @@ test('a keeper that lacks a tree is a cause only when it has had time to fetch i
   expect(await problems()).toEqual([]);
 });
 
-test('the cause begins although no record changes', async () => {
+test('the problem begins although no record changes', async () => {
   deploy(Date.now() - 59_000, [0, 1]);
   await until('the cause', async () => (await problems()).length === 1);
 });
 
-test('a keeper that is full or absent gets no time', async () => {
+test('a bundle replica that is full or absent gets no time', async () => {
   deploy(Date.now(), [0]);
   made.setMachine(1, { lacksRoomForTrees: true, at: longAgo });
   await made.cutPower(2);
@@ -64,7 +64,7 @@ test('a keeper that is full or absent gets no time', async () => {
 });
 
 test.each([[[0, 1]], [[]]])(
-  'a keeper that reboots as planned is no cause, if %j have the tree',
+  'a replica that reboots as planned is no problem, if %j have the bundle',
   async (holders) => {
     deploy(longAgo, holders);
     made.reboot(2, 'rebooting');
@@ -78,7 +78,7 @@ test.each([[[0, 1]], [[]]])(
   },
 );
 
-test('a tree without a copy is lost, and the cause names its units', async () => {
+test('a bundle without a copy is lost, and the problem names its units', async () => {
   deploy(longAgo, []);
   expect(await problems()).toMatchObject([
     {

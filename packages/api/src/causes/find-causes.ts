@@ -9,7 +9,7 @@ type Known = Pick<
   'snapshot' | 'now' | 'silentSince' | 'survey'
 >;
 
-/** Returns all causes of problems in the cluster. It is expensive, because it reads every unit. */
+/** Returns all problems of the cluster. It is expensive, because it reads every unit. */
 export function findClusterProblems(
   known: Known,
   explainer: PlacementExplainer,

@@ -17,10 +17,10 @@ const maxProblems = 100;
 const maxNames = 20;
 const maxWhyLength = 2000;
 
-/** Finding stuck rolling changes is expensive, so a larger cluster caches the result for longer. */
+/** Finding stuck rolling updates is expensive, so a larger cluster caches the result for longer. */
 const judgedMsPerThousandUnits = 500;
 
-/** The lifetime of a cached response. Some causes arise from time alone. */
+/** The lifetime of a cached response. Some problems arise from time alone. */
 const keptMs = 1000;
 
 /** The timeout for a first survey of the servers. A rebooting server would not respond anyway. */
@@ -88,7 +88,7 @@ export function problemHandlers(context: ApiContext): HandlersOf<typeof problemO
   };
 }
 
-/** Whether the causes stay the same while the snapshot does. */
+/** Whether the problems stay the same while the snapshot does. */
 function isTimeless({ bundles, routes, proxies, states }: ClusterSnapshot): boolean {
   if (bundles.size + routes.size + proxies.size > 0) return false;
   for (const copies of states.values()) {

@@ -30,7 +30,9 @@ beforeEach(async () => {
 });
 afterEach(() => api.close());
 
-/** Reads the causes while two servers are well. The fixture checks the answer against its schema. */
+/**
+ * Reads the problems while two servers are well. The fixture checks the answer against its schema.
+ */
 async function beside(server: SurveyedServer): Promise<ClusterProblemsBody> {
   servers = [seenServer(1), seenServer(2), server];
   const path = `/v1/causes?afterRevision=${api.cluster.store.revision}`;
@@ -40,7 +42,7 @@ async function beside(server: SurveyedServer): Promise<ClusterProblemsBody> {
 const reporting = (more: Partial<ServerHealth>): SurveyedServer =>
   seenServer(3, {}, { health: healthOf(3, more) });
 
-test('a dead server is a cause until it is back, although no record changes', async () => {
+test('a dead server is a problem until it is back, although no record changes', async () => {
   expect(await beside(dead)).toMatchObject({
     votes: { voters: 3, answering: 2, hasLeader: true },
     causes: [
@@ -84,7 +86,7 @@ test.each<[string, SurveyedServer]>([
   expect((await beside(server)).causes).toEqual([]);
 });
 
-test('a planned reboot is no cause and is not waited for, until it has a problem', async () => {
+test('a planned reboot is not reported and is not waited for, until it has a problem', async () => {
   const origin = { by: 'root' };
   const reboot = (more: { problem?: string }): void => {
     const task = {
@@ -109,7 +111,7 @@ test('a planned reboot is no cause and is not waited for, until it has a problem
   expect(limits).toEqual([200, 5000]);
 });
 
-test('a server that lacks its address has that cause alone', async () => {
+test('a server that lacks its address has that problem alone', async () => {
   const health = healthOf(3, { member: null, lacksAddress: true });
   expect((await beside({ ...dead, health })).causes).toMatchObject([
     { code: 'server-address', remedy: expect.stringContaining('musterctl set-address') },

@@ -13,7 +13,7 @@ import { getsLastHealthyVersion, storedFailureOfUnitFile } from './failed-file.t
 type ChangeNote = Pick<UnitWriteResultBody, 'failedChange' | 'getsGoodFile'>;
 
 /**
- * Returns a note for each unit whose file has failed in a rolling change. It reads the cluster only
+ * Returns a note for each unit whose file has failed in a rolling update. It reads the cluster only
  * if there is such a unit.
  * @param units - the units as they will be after the request
  */
@@ -51,7 +51,7 @@ export function renderFailedChanges(snapshot: ClusterSnapshot): FailedChangesBod
   return { revision: snapshot.revision, changes };
 }
 
-/** @param name - the template or unit under which the `RollingChange` is stored */
+/** @param name - the template or unit under which the `RollingUpdate` is stored */
 function renderFailedChange(
   snapshot: ClusterSnapshot,
   name: string,

@@ -44,7 +44,7 @@ export function getsLastHealthyVersion(
   return files.some((hash) => hash !== unit.hash);
 }
 
-/** Lists the units that run a failed file, and would get their last good one if they moved. */
+/** Lists the units that run a failed file, and would get the last healthy one if they moved. */
 export function unitsRolledBackByMove(
   snapshot: ClusterSnapshot,
   names: Iterable<string>,
@@ -63,13 +63,13 @@ export function unitsRolledBackByMove(
   return getGoodFile.length === 0 ? {} : { getGoodFile };
 }
 
-/** Whether the leader supports the records of rolling changes. An older one lets them go stale. */
+/** Whether the leader supports the records of rolling updates. An older one lets them go stale. */
 export function leaderSupportsChangeRecords({ leader }: Pick<ClusterSnapshot, 'leader'>): boolean {
   return leader === null || knowsFeature(leader, 'checks');
 }
 
 /**
- * Reads the records of rolling changes that apply to these units. With an older leader it returns
+ * Reads the records of rolling updates that apply to these units. With an older leader it returns
  * none, because that leader would never restart or stop a copy that is meant to keep its file.
  */
 export async function readApplicableChanges(

@@ -10,7 +10,7 @@ type Loading = NonNullable<CredentialRestartsBody['proxy']>;
 type Progress = Pick<Loading['machines'][number], 'state' | 'reason'>;
 
 /**
- * Reports for each entry machine whether its proxy has loaded a credential.
+ * Reports for each ingress machine whether its proxy has loaded a credential.
  * @param now - in ms since the epoch
  */
 export function renderProxyCredentialStatus(

@@ -8,7 +8,7 @@ import { HttpError } from '../http/http-error.ts';
 import { peerUnreachableError } from '../http/peers.ts';
 import { formatMachineName } from './holders.ts';
 
-/** One operation on a tree, in two forms: for the local store, and for another machine's API. */
+/** One operation on a bundle, in two forms: for the local store, and for another machine's API. */
 export interface BundleOperation<T> {
   readonly here: (store: BundleStore) => Promise<T>;
   readonly there: (client: ApiClient) => Promise<T>;

@@ -35,7 +35,7 @@ const ways: [string, (file: string) => Promise<unknown>][] = [
 ];
 
 describe.each(ways)('through %s', (_, store) => {
-  test('a text needs its trees, and safe ones', async () => {
+  test('a text needs its bundles, and safe ones', async () => {
     await expect(store(shop.unitFile())).rejects.toThrow('not have the files for /opt/shop');
     const { digest } = shop;
     await api.cluster.units.bundles.note({
@@ -49,7 +49,7 @@ describe.each(ways)('through %s', (_, store) => {
     expect(await api.cluster.fileHashes()).toEqual([]);
   });
 
-  test('the text and the record of its tree are written in one transaction', async () => {
+  test('the text and the record of its bundle are written in one transaction', async () => {
     const { revision } = await shop.upload(client);
     await store(shop.unitFile());
     const { gets } = await api.cluster.store.connect('test').txn({
@@ -90,7 +90,7 @@ describe.each(ways)('through %s', (_, store) => {
   });
 });
 
-test('plans take trees that are not there yet, but no text without them', async () => {
+test('plans take bundles that are not there yet, but no text without them', async () => {
   const { revision } = api.cluster.store;
   await client.planUnits({ units: [unitOf(shop.unitFile())] });
   const plan = await client.planProject('shop', { units: [unitOf(shop.unitFile())] });
@@ -118,7 +118,7 @@ test.each([
   expect((await client.applyProject('shop', { units, adopt: true })).hasChanges).toBe(true);
 });
 
-test('many writers share trees, and a request may name more than fit into a transaction', async () => {
+test('many writers share bundles, and a request may name more than fit into a transaction', async () => {
   const digests = Array.from({ length: 200 }, (_, i) => String(i).padStart(64, '0'));
   for (const digest of digests)
     await api.cluster.units.bundles.note({
@@ -139,7 +139,7 @@ test('many writers share trees, and a request may name more than fit into a tran
   expect(await api.cluster.unitNames()).toHaveLength(220);
 });
 
-test('an undo brings back an earlier tree, and is refused if its record is gone', async () => {
+test('an undo brings back an earlier bundle, and is refused if its record is gone', async () => {
   await shop.upload(client);
   await client.applyProject('shop', { units: [unitOf(shop.unitFile())] });
   await client.applyProject('shop', { units: [unitOf(service)] });
@@ -151,7 +151,7 @@ test('an undo brings back an earlier tree, and is refused if its record is gone'
   expect(await client.applyProject('shop', { undo: 1 })).toMatchObject({ number: 3 });
 });
 
-test('the list says which units use a tree, and a template stands for its instances', async () => {
+test('the list says which units use a bundle, and a template stands for its instances', async () => {
   await shop.upload(client);
   const template = { name: 'web@.service', file: shop.unitFile() };
   await client.writeUnits([template, { name: 'web@1.service' }, { name: 'web@2.service' }]);

@@ -28,7 +28,7 @@ export function unitFilesOfWrites(writes: readonly UnitWrite[]): NewUnitFile[] {
 
 /**
  * Like `checkUnitFile`, but for a file without `[X-Files]` problems of its sources are only
- * warnings, since an older version may have stored it. `assertSourcesHaveTrees` refuses new ones.
+ * warnings, since an older version may have stored it. `assertSourcesHaveBundles` refuses new ones.
  */
 export function checkUnitFileLeniently(
   file: UnitFile,
@@ -43,8 +43,8 @@ export function checkUnitFileLeniently(
 }
 
 /**
- * Refuses unit files that need local files but name no tree for them. The trees need not exist yet,
- * so a dry run checks this too. A file that is already stored is always accepted.
+ * Refuses unit files that need local files but name no bundle for them. The bundles need not exist
+ * yet, so a dry run checks this too. A file that is already stored is always accepted.
  * @throws {UnitsRefusedError}
  */
 export function assertSourcesHaveBundles(
@@ -54,7 +54,7 @@ export function assertSourcesHaveBundles(
   assertNoUnitRefusals(unboundProblems(texts.filter(({ hash }) => !files.has(hash))));
 }
 
-/** Like `assertSourcesHaveTrees`. It reads the cluster only if a text has a problem. */
+/** Like `assertSourcesHaveBundles`. It reads the cluster only if a text has a problem. */
 export async function checkSourcesHaveBundles(
   units: UnitRegistry,
   texts: readonly NewUnitFile[],
@@ -64,8 +64,8 @@ export async function checkSourcesHaveBundles(
 }
 
 /**
- * Protects the trees that these unit files name from garbage collection. Call it before giving a
- * unit or a revision a new file. It does nothing for files without trees.
+ * Protects the bundles that these unit files name from garbage collection. Call it before giving a
+ * unit or a revision a new file. It does nothing for files without bundles.
  * @throws {UnitsRefusedError} with the code `tree-missing`
  */
 export async function protectBundlesFromGc(
@@ -88,12 +88,16 @@ export async function protectBundlesFromGc(
   );
 }
 
-/** Makes a write fail if its file and trees were garbage-collected after `protectTreesFromGc`. */
+/**
+ * Makes a write fail if its file and bundles were garbage-collected after `protectBundlesFromGc`.
+ */
 export function withBundleGcGuard(write: UnitWrite): UnitWrite {
   return mayHaveBundles(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
 }
 
-/** Runs all checks for one write with a new unit file, and pins its trees. Write right after. */
+/**
+ * Runs all checks for one write with a new unit file, and protects its bundles. Write right after.
+ */
 export async function checkFileProtectBundles(
   units: UnitRegistry,
   write: UnitWrite,

@@ -31,7 +31,7 @@ import {
   scopeDownloadKeysToProject,
 } from './render-trees.ts';
 
-/** One request about the content of a tree. */
+/** One request about the content of a bundle. */
 interface BundleRequest extends ApiContext {
   readonly exchange: HttpExchange;
   readonly signal: AbortSignal;
@@ -86,7 +86,7 @@ async function putBundle(request: BundleRequest): Promise<void> {
   const { exchange, transfer, digest, signal, self } = request;
   const keys = validateQuery(bundleUploadQuery, exchange.query).downloads?.split(',') ?? [];
   const downloads = scopeDownloadKeysToProject(exchange.caller.project, keys);
-  // Wait for keepers before reading the body, so that a refused client has uploaded nothing.
+  // Wait for replicas before reading the body, so that a refused client has uploaded nothing.
   const snapshot = request.isLocal ? null : await waitForAnyReplica(request);
   const bundleReplicas = snapshot && rankReplicasForUpload(snapshot, digest, self.machineId);
   const length = (await transfer.take(4)).readUInt32BE();
@@ -126,7 +126,7 @@ async function sendMissing(request: BundleRequest): Promise<void> {
     digest,
     self.machineId,
   );
-  // A plan must work without keepers. Report all files as missing, which suits any later keeper.
+  // A plan must work without replicas. Report all files as missing, which suits any later replica.
   if (bundleReplicas.length === 0) return transfer.send([buildSelection(manifest, () => true)]);
   const question: BundleOperation<Uint8Array> = {
     here: (store) => store.missing(manifest),
@@ -158,7 +158,7 @@ async function sendFiles(request: BundleRequest, streams: FileStreams): Promise<
   });
 }
 
-/** Tries the local store, which needs no etcd, and then the other machines that have the tree. */
+/** Tries the local store, which needs no etcd, and then the other machines that have the bundle. */
 async function askHolders<T>(request: BundleRequest, question: BundleOperation<T>): Promise<T> {
   const { bundles, units, digest, self, isLocal } = request;
   const hasIt = bundles !== undefined && (await bundles.list()).includes(digest);
@@ -203,7 +203,7 @@ const maxStreams = 4;
 
 /**
  * Limits the file streams that this machine sends. A reader may be slow for hours, so workers have
- * a limit of their own and cannot block a keeper, and one worker cannot block all the others.
+ * a limit of their own and cannot block a replica, and one worker cannot block all the others.
  */
 class FileStreams {
   readonly #toOthers = new StreamLimit(maxStreams, 'streams of files', 'busy');

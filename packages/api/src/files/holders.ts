@@ -13,7 +13,7 @@ export function machineHasBundle(
   return bundleCopies.get(machine)?.has(digest) ?? false;
 }
 
-/** Returns the keepers that are present, sorted by id. */
+/** Returns the replicas that are present, sorted by id. */
 export function presentBundleReplicas({ bundleReplicas, machines }: ClusterSnapshot): Machine[] {
   return bundleReplicas?.machines.flatMap((id) => machines.get(id) ?? []) ?? [];
 }
@@ -22,7 +22,7 @@ export function replicasWithBundle(snapshot: ClusterSnapshot, digest: Digest): M
   return presentBundleReplicas(snapshot).filter(({ id }) => machineHasBundle(snapshot, id, digest));
 }
 
-/** Whether a keeper has a tree. One whose musterd is stopped counts only if no keeper runs. */
+/** Whether a replica has a bundle. One whose musterd is stopped counts only if no replica runs. */
 export function isBundleOnReplica(snapshot: ClusterSnapshot, digest: Digest): boolean {
   const present = presentBundleReplicas(snapshot);
   const running = present.filter(({ awaySince }) => awaySince === null);
@@ -31,7 +31,7 @@ export function isBundleOnReplica(snapshot: ClusterSnapshot, digest: Digest): bo
   );
 }
 
-/** Returns the present machines that have a tree, keepers first. */
+/** Returns the present machines that have a bundle, replicas first. */
 export function machinesWithBundle(snapshot: ClusterSnapshot, digest: Digest): Machine[] {
   const others = [...snapshot.bundleCopies.keys()]
     .filter((id) => machineHasBundle(snapshot, id, digest) && !isBundleReplica(snapshot, id))
@@ -41,8 +41,8 @@ export function machinesWithBundle(snapshot: ClusterSnapshot, digest: Digest): M
 }
 
 /**
- * Ranks the keepers as targets for an upload. The query for missing files uses the same order, so
- * that it reaches the same keeper as the upload.
+ * Ranks the replicas as targets for an upload. The query for missing files uses the same order, so
+ * that it reaches the same replica as the upload.
  */
 export function rankReplicasForUpload(
   snapshot: ClusterSnapshot,

@@ -30,16 +30,16 @@ export interface BundleUpload {
   readonly downloads: readonly string[];
 }
 
-/** How long to wait for keepers. A new leader picks them within this time. */
+/** How long to wait for replicas. A new leader picks them within this time. */
 const pickingMs = 15_000;
-/** How long to wait for a keeper that is full or stopped, in case it recovers or is replaced. */
+/** How long to wait for a replica that is full or stopped, in case it recovers or is replaced. */
 const recoveryMs = 15_000;
 /** The timeout for replication: a minute, plus a second per megabyte. Fetching goes on after it. */
 const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
 
 /**
- * Adds a tree to this keeper's store, writes its record, and waits until it is replicated. Each
- * step is idempotent, so the same upload finishes one that crashed, and repairs a lost tree.
+ * Adds a bundle to this replica's store, writes its record, and waits until it is replicated. Each
+ * step is idempotent, so the same upload finishes one that crashed, and repairs a lost bundle.
  */
 export async function storeAndReplicateBundle(
   context: BundleUploadContext,
@@ -58,8 +58,8 @@ export async function storeAndReplicateBundle(
     const copies = copiesOf(snapshot, digest);
     const isAlone = copies.count > 0 && copies.lacking.every(cannotFetch);
     const isLate = clock.monotonic() - begun >= (isAlone ? recoveryMs : fetchingMs(bytes));
-    // One copy is enough if the other keepers are full or stopped, or no fix could be deployed. It
-    // is also enough for a tree that was safe before, because the upload is then a repair.
+    // One copy is enough if the other replicas are full or stopped, or no fix could be deployed. It
+    // is also enough for a bundle that was safe before, because the upload is then a repair.
     const isOneEnough = isAlone || (written.isSafe && copies.count > 0);
     const bundle = snapshot.bundles.get(digest);
     if (copies.areEnough || (isLate && isOneEnough)) {
@@ -68,14 +68,15 @@ export async function storeAndReplicateBundle(
       const revision = bundle === undefined ? null : await units.bundles.markSafe(bundle);
       if (revision !== null) return { revision, digest, machines, warnings };
     } else if (isLate) throw tooFewCopies(snapshot, copies);
-    // If the record is gone, write it again, because the other keepers fetch only recorded trees.
+    // If the record is gone, write it again, because the other replicas fetch only recorded
+    // bundles.
     if (bundle !== undefined) await nextChange(context, view, snapshot);
     else written = await units.bundles.note(record);
   }
 }
 
 /**
- * Waits for a snapshot in which a keeper is present.
+ * Waits for a snapshot in which a replica is present.
  * @throws {HttpError} after a timeout
  */
 export async function waitForAnyReplica(context: BundleUploadContext): Promise<ClusterSnapshot> {
@@ -121,7 +122,7 @@ async function addBundle(
 }
 
 interface Copies {
-  /** The number of keepers that have the tree. Other machines do not count: a worker may lie. */
+  /** The number of replicas that have the bundle. Other machines do not count: a worker may lie. */
   readonly count: number;
   readonly lacking: readonly Machine[];
   readonly areEnough: boolean;

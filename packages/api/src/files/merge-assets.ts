@@ -10,21 +10,23 @@ import { tryMachinesInOrder } from './ask-machines.ts';
 import { rankReplicasForUpload } from './holders.ts';
 import { noBundleReplicaError, storeAndReplicateBundle } from './keep-tree.ts';
 
-/** Describes a tree that has a unit's own files, and the assets of its earlier versions. */
+/** Describes a bundle that has a unit's own files, and the assets of its earlier versions. */
 export interface AssetMerge {
   readonly own: Digest;
-  /** Each item names an earlier tree, the folder in it, and that folder in the unit's own tree. */
+  /**
+   * Each item names an earlier bundle, the folder in it, and that folder in the unit's own bundle.
+   */
   readonly earlier: readonly { digest: Digest; from: string; to: string }[];
 }
 
-/** The digests of the trees that were built, by `assetMergeKey`. */
+/** The digests of the bundles that were built, by `assetMergeKey`. */
 export type MergedAssetBundles = ReadonlyMap<string, Digest>;
 
 export function assetMergeKey(merge: AssetMerge): string {
   return JSON.stringify(merge);
 }
 
-/** Has a keeper build each tree from files that it already has, and waits for the replicas. */
+/** Has a replica build each bundle from files that it already has, and waits for the replicas. */
 export async function storeMergedAssets(
   context: ApiContext & { readonly signal: AbortSignal },
   merges: readonly AssetMerge[],

@@ -25,7 +25,7 @@ export const fileOperations = {
       errors: ['not-found'],
     },
     PUT: {
-      // A server that is no keeper passes an admin's request on with its own certificate.
+      // A server that is no replica passes an admin's request on with its own certificate.
       roles: ['server'],
       deployers: 'caller',
       summary: 'Uploads a file bundle, and responds when it is safely stored.',

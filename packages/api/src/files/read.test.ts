@@ -100,7 +100,7 @@ describe('with certificates', () => {
     for (const stream of streams) await stream.return(undefined);
   });
 
-  test('a server that is no keeper passes on an upload, and a worker a read', async () => {
+  test('a server that is no replica passes on an upload, and a worker a read', async () => {
     const server = await cluster.serve(second, 'server', await cluster.enrol('server', second));
     const worker = await cluster.serve(third, 'worker', await cluster.enrol('worker', third));
     const kim = await cluster.enrol('admin', 'kim');

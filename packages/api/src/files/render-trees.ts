@@ -52,7 +52,7 @@ function fieldsOf(
   return { digest, bytes, files, isSafe, needsUpload, downloads };
 }
 
-/** Maps each tree to its users, including copies that still run with an earlier unit file. */
+/** Maps each bundle to its users, including copies that still run with an earlier unit file. */
 function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
   const uses = new Map<Digest, Map<string, Use>>();
   if (snapshot.bundles.size === 0) return uses;
@@ -81,7 +81,7 @@ function inOrder<T>(byKey: ReadonlyMap<string, T>): T[] {
 }
 
 /**
- * Prefixes a deployer's download keys with its project. musterctl uses a tree with a URL's key
+ * Prefixes a deployer's download keys with its project. musterctl uses a bundle with a URL's key
  * instead of downloading, so a forged key could otherwise put a program into an admin's unit.
  */
 export function scopeDownloadKeysToProject(
@@ -91,7 +91,9 @@ export function scopeDownloadKeysToProject(
   return project === undefined ? keys : keys.map((key) => `${project}:${key.slice(-64)}`);
 }
 
-/** Lists only a project's own trees, because a unit can mount any tree whose digest it knows. */
+/**
+ * Lists only a project's own bundles, because a unit can mount any bundle whose digest it knows.
+ */
 export function renderProjectBundles(snapshot: ClusterSnapshot, project: string): BundlesBody {
   const all = renderBundles(snapshot);
   const own = bundleDigestsOfProject(snapshot, project);

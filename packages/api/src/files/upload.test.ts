@@ -16,7 +16,7 @@ const recorded = () =>
   until('the record', async () => (await cluster().at(first).bundle(shop.digest)) !== null);
 const nobodyListens = 'http://127.0.0.1:1';
 
-test('a single keeper is enough, with a warning, and equal files are not asked for again', async () => {
+test('a single replica is enough, with a warning, and equal files are not asked for again', async () => {
   const { api, audit } = cluster();
   await api.bundleReplicas.pick(first);
   const client = cluster().at(first);
@@ -32,7 +32,7 @@ test('a single keeper is enough, with a warning, and equal files are not asked f
   expect(missing.map(({ path }) => path)).toEqual(['shop.yaml']);
 });
 
-test('a tree is safe when a second keeper has it, and other machines do not count', async () => {
+test('a bundle is safe when a second replica has it, and other machines do not count', async () => {
   const { bundleReplicas } = cluster().api;
   await bundleReplicas.pick(first, third);
   const upload = shop.upload(cluster().at(first));
@@ -59,7 +59,7 @@ test('a tree is safe when a second keeper has it, and other machines do not coun
   });
 });
 
-test('the wait outlasts the time limit of the client, and ends when the other keeper is gone', async () => {
+test('the wait outlasts the time limit of the client, and ends when the other replica is gone', async () => {
   const { api } = cluster();
   await api.bundleReplicas.pick(first, second);
   const upload = shop.upload(cluster().at(third, { timeoutMs: 1500 }));
@@ -73,7 +73,7 @@ test('the wait outlasts the time limit of the client, and ends when the other ke
 test.each([
   ['has no room', { lacksRoomForTrees: true }],
   ['has no running musterd', { awaySince: 1 }],
-] as const)('a keeper that %s is named, and does not stop a deploy', async (why, facts) => {
+] as const)('a replica that %s is named, and does not stop a deploy', async (why, facts) => {
   const { bundleReplicas } = cluster().api;
   await bundleReplicas.pick(first, second);
   await cluster().publish(first, facts);
@@ -87,7 +87,7 @@ test.each([
   expect(await client.bundle(shop.digest)).toMatchObject({ isSafe: true, needsUpload: false });
 });
 
-test('a full keeper is no reason to do without one that could fetch', async () => {
+test('a full replica is no reason to do without one that could fetch', async () => {
   await cluster().api.bundleReplicas.pick(first, second, third);
   await cluster().publish(second, { lacksRoomForTrees: true });
   const upload = shop.upload(cluster().at(first));
@@ -95,7 +95,7 @@ test('a full keeper is no reason to do without one that could fetch', async () =
   await expect(cluster().hurry(upload)).rejects.toThrow(`${second} (host-bb) has no room`);
 });
 
-test('a tree that only a stopped keeper has is sent again, if another keeper can take it', async () => {
+test('a bundle that only a stopped replica has is sent again, if another replica can take it', async () => {
   const { bundleReplicas } = cluster().api;
   const client = cluster().at(second);
   await bundleReplicas.pick(first);
@@ -119,7 +119,7 @@ test('a record that is removed during the wait is written again', async () => {
   expect((await upload).machines).toBe(2);
 });
 
-test('a lost tree needs an upload, which repairs it even if the second keeper is stuck', async () => {
+test('a lost bundle needs an upload, which repairs it even if the second replica is stuck', async () => {
   const { bundleReplicas } = cluster().api;
   const client = cluster().at(first);
   await bundleReplicas.pick(first);
@@ -153,7 +153,7 @@ test('uploads at the same time add up their downloads, of which the last 32 stay
   expect(await stored()).toEqual(keys.slice(1));
 });
 
-test('an upload waits for the leader to pick keepers, and says what it takes if there are none', async () => {
+test('an upload waits for the leader to pick replicas, and says what it takes if there are none', async () => {
   const client = cluster().at(first);
   await expect(cluster().hurry(shop.upload(client))).rejects.toMatchObject({
     code: 'no-keeper',
@@ -167,7 +167,7 @@ test('an upload waits for the leader to pick keepers, and says what it takes if 
   expect((await upload).machines).toBe(1);
 });
 
-test('a machine that is no keeper passes the upload on to the first one that answers', async () => {
+test('a machine that is no replica passes the upload on to the first one that answers', async () => {
   const { bundleReplicas } = cluster().api;
   await bundleReplicas.pick(first, second);
   await cluster().publish(first, { apiUrl: nobodyListens });

@@ -71,7 +71,7 @@ export interface ApiContext extends PeerContext {
 
   /** Executes the commands of `musterctl run`. Absent if this machine runs no units. */
   readonly runner?: ExecRunner | undefined;
-  /** The trees on this machine's disk. Absent if it stores none. */
+  /** The bundles on this machine's disk. Absent if it stores none. */
   readonly bundles?: BundleStore;
   /** The files of the units that this machine has kept since a restore, if any. */
   readonly keptFiles?: Pick<KeptUnitFileStore, 'load'>;

@@ -26,7 +26,7 @@ export interface TlsMaterial {
   readonly key: string;
 }
 
-/** Returns a client for another machine's API. Its tree requests are never forwarded. */
+/** Returns a client for another machine's API. Its bundle requests are never forwarded. */
 export type Peers = (machine: string, apiUrl: string) => Promise<ApiClient>;
 
 /** A machine as a server knows it while etcd is unavailable. */

@@ -138,7 +138,7 @@ test('an instance that the leader may create during an apply counts with the new
   expect(await apply({ units, prune: true })).toMatchObject({ number: 2 });
 });
 
-test('an added instance gets the last good file of another one only without limits', async () => {
+test('an added instance gets the last healthy version of another one only without limits', async () => {
   await rollOut(unit('shop-a@1'), unit('shop-a@2'));
   const view = await fixture.cluster.units.cluster();
   const { units, limits } = await view.atLeast(fixture.cluster.store.revision, 5000);

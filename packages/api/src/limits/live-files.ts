@@ -43,7 +43,10 @@ export function unitFilesInUse(snapshot: ClusterSnapshot, project?: string): Uni
   return withLastHealthyVersions(snapshot, [...found.values()]);
 }
 
-/** Adds each unit's last good file, which a rollback would use. It can outlast a destroyed unit. */
+/**
+ * Adds each unit's last healthy version, which a rollback would use. It can outlast a destroyed
+ * unit.
+ */
 export function withLastHealthyVersions(
   snapshot: ClusterSnapshot,
   units: readonly UnitNameAndFile[],

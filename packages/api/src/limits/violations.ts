@@ -102,7 +102,8 @@ export function projectNameConflict(
   for (const project of allProjectLimits(snapshot).keys()) {
     if (!usesProjectName(project, unit)) continue;
     const isMarked = ({ text }: UnitNameAndFile) => readConfinedMark(text)?.project === project;
-    // A last good file may come from an earlier unit of that name, so the unit's record decides.
+    // A last healthy version may come from an earlier unit of that name, so the unit's record
+    // decides.
     const isInside = (each: UnitNameAndFile): boolean => {
       const stored = snapshot.units.get(each.name);
       return stored === undefined ? isMarked(each) : stored.project?.name === project;

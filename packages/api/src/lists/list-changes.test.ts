@@ -122,7 +122,7 @@ test('an absent machine has the host name that it had last, except where older c
   expect((await read('/v1/cluster')).absent).toMatchObject([{ id: here, hostname: 'host-aa' }]);
 });
 
-test('the cluster names rolling changes as long as copies wait for their turn', async () => {
+test('the cluster names rolling updates as long as copies wait for their turn', async () => {
   const names = ['a@1.service', 'a@2.service'];
   await client.writeUnits(names.map(launched));
   api.cluster.behaviour = null;

@@ -32,7 +32,7 @@ export async function requestUnitMove(
   consent: Omit<MoveRequest, 'machine'> = {},
 ): Promise<MoveBegunBody> {
   const attempt = (snapshot: ClusterSnapshot): Promise<MoveBegunBody | null> => {
-    // Writing a disputed home again records that the operator has chosen it.
+    // Writing a disputed pin again records that the operator has chosen it.
     const confirmsPin =
       snapshot.pins.get(name)?.machine === machine && noteAgainstPin(snapshot, name) !== null;
     const isPinOnly = confirmsPin || isStickyAndUnplaced(snapshot, name);
@@ -98,7 +98,7 @@ export function jobsRunAgainByMove(
     .flatMap(({ unit, runsAgain }) => (runsAgain === true && units.includes(unit) ? unit : []));
 }
 
-/** Sets the home of a sticky unit that has no copy to move. The leader then places it there. */
+/** Sets the pin of a sticky unit that has no copy to move. The leader then places it there. */
 async function writePin(
   { units: registry, origin }: PlanningWriteContext,
   snapshot: ClusterSnapshot,
@@ -114,7 +114,7 @@ async function writePin(
     throw notNow(name, `${corrupt.key} does not parse: mend it with etcdctl`);
   if (before !== undefined && before.machine !== machine)
     assertConsent(wish, [name], before.hostname ?? before.machine);
-  // If the home stays, keep its fields: a renamed unit still has to wait for the old one.
+  // If the pin stays, keep its fields: a renamed unit still has to wait for the old one.
   const kept = before?.machine === machine ? before : {};
   const written = await registry.writePins([
     {
@@ -128,7 +128,7 @@ async function writePin(
   return { revision: written.revision, result: 'noted', units: [name] };
 }
 
-/** Whether the unit is sticky. For a destroyed unit, its remaining home record decides. */
+/** Whether the unit is sticky. For a destroyed unit, its remaining pin record decides. */
 function keepsData({ units, files, pins }: ClusterSnapshot, name: string): boolean {
   const unit = units.get(name);
   return unit === undefined ? pins.has(name) : unitFactsOf(name, files.get(unit.hash)).isSticky;

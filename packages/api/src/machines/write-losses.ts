@@ -32,7 +32,7 @@ export async function declareMachinesLost(
 /**
  * Asks the leader to remove everything that is stored about an absent machine, and waits for it. A
  * repeated request changes nothing.
- * @param options - `dropsHomes` lets the machine's sticky units start elsewhere without their data.
+ * @param options - `dropsPins` lets the machine's sticky units start elsewhere without their data.
  *   Only an admin may decide this; otherwise they wait for the machine.
  * @throws {HttpError} 409 when the machine is present, or returns before it is forgotten
  */

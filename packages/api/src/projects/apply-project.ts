@@ -51,7 +51,7 @@ export interface ProjectApplyContext {
   readonly origin: Origin;
   /** The hourly write budget. It is set only for a deployer. */
   readonly budget?: ProjectByteBudget | undefined;
-  /** Builds the trees of `Assets=`. Without it, a new version gets only its own files. */
+  /** Builds the bundles of `Assets=`. Without it, a new version gets only its own files. */
   readonly mergeAssets?: (merges: readonly AssetMerge[]) => Promise<MergedAssetBundles>;
   /** Set only for the leader's undo of a failed revision. */
   readonly undoes?: ProjectRevision['undoes'];
@@ -70,7 +70,7 @@ const lastPlans = new WeakMap<
 >();
 
 const keptRevisions = 10;
-/** An undo may be an emergency, so it waits only this long for the trees of `Assets=`. */
+/** An undo may be an emergency, so it waits only this long for the bundles of `Assets=`. */
 const undoMergeMs = 10_000;
 
 /**
@@ -145,7 +145,7 @@ function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): Pr
 /**
  * Stores the unit files, and then switches the project to a new revision in one transaction. Before
  * that nothing has changed, and after it the leader does the rest. A second call writes nothing.
- * @param merged - the trees of `Assets=`, as far as they are built. Null goes on without them.
+ * @param merged - the bundles of `Assets=`, as far as they are built. Null goes on without them.
  * @throws {HttpError} 409 when it is refused, or when another apply has come first
  */
 export async function applyProject(
@@ -178,7 +178,8 @@ export async function applyProject(
     const unitCount = next.isNeeded ? next.units.size : 0;
     budget?.spend('etcd', budgetBytesForUnits(unitCount, files.values()));
     await protectBundlesFromGc(units, unitFilesOfRevision(draft.wanted.units, files));
-    // Skip files with trees, which `protectTreesFromGc` has stored. Written late, they could name lost trees.
+    // Skip files with bundles, which `protectBundlesFromGc` has stored. Written late, they could
+    // name lost bundles.
     await units.projects.storeFiles(
       new Map([...files].filter(([, text]) => !mayHaveBundles(text))),
     );
@@ -193,7 +194,7 @@ export async function applyProject(
   throw new HttpError(409, 'conflict', `project ${name} is being changed by others, try again`);
 }
 
-/** Builds the trees of `Assets=`, which a plan cannot do, because it comes before the upload. */
+/** Builds the bundles of `Assets=`, which a plan cannot do, because it comes before the upload. */
 async function mergeAssetsAndApply(
   writer: ProjectApplyContext,
   name: string,

@@ -83,7 +83,8 @@ async function settle(
   const project = snapshot.projects.get(name);
   const why = await undo(context, snapshot, failure).catch((error: unknown) => {
     const { status, code } = httpStatusOfError(error);
-    // The next pass decides anew if the cluster has changed, or if etcd or a keeper was unavailable.
+    // The next pass decides anew if the cluster has changed, or if etcd or a bundle replica was
+    // unavailable.
     if (code === 'stale-plan' || code === 'conflict') return null;
     if (status >= 500) throw error;
     return messageOf(error);

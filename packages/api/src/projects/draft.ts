@@ -36,7 +36,7 @@ export interface RevisionDraft extends DueUnitWrites {
   readonly next: NextProjectRevision;
   /** The units that would be destroyed. */
   readonly destroyed: readonly string[];
-  /** The homes that renamed sticky units take over from the old ones. See `homesOfRenamedUnits`. */
+  /** The pins that renamed sticky units take over from the old ones. See `pinsOfRenamedUnits`. */
   readonly pins: ReadonlyMap<string, StickyPinFields | null>;
   /** The old units whose data the renamed units take over. */
   readonly predecessors: ReadonlySet<string>;

@@ -26,7 +26,7 @@ import type { WantedProjectContent } from './wanted-units.ts';
 const keptVersions = 3;
 
 export interface ContentWithAssets extends WantedProjectContent {
-  /** The trees that have to be built before the revision is stored. */
+  /** The bundles that have to be built before the revision is stored. */
   readonly assetMerges: readonly AssetMerge[];
   /** The warnings about lost assets, by the name of the template or unit. */
   readonly assetWarnings: ReadonlyMap<string, string>;
@@ -43,8 +43,9 @@ interface Basis {
 }
 
 /**
- * Gives each unit with `Assets=` the trees that include the assets of its earlier versions. Pure.
- * @param merged - the trees that were built. A source whose tree is not among them stays as it is.
+ * Gives each unit with `Assets=` the bundles that include the assets of its earlier versions. Pure.
+ * @param merged - the bundles that were built. A source whose bundle is not among them stays as it
+ *   is.
  */
 export function withKeptAssets(
   snapshot: ClusterSnapshot,
@@ -85,8 +86,8 @@ function contentFor(basis: Basis, given: { hash: string; text: string }): typeof
 }
 
 /**
- * Returns the tree of a version that has the same own files, and is current or still runs. Keeping
- * it means that neither a repeated apply nor the undo of a failed one restarts a process.
+ * Returns the bundle of a version that has the same own files, and is current or still runs.
+ * Keeping it means that neither a repeated apply nor the undo of a failed one restarts a process.
  */
 function bundleInUse(basis: Basis, next: UnitFile, source: SourceWithDigest): Digest | null {
   const { snapshot, project, family } = basis;
@@ -111,7 +112,7 @@ function bundleInUse(basis: Basis, next: UnitFile, source: SourceWithDigest): Di
   return null;
 }
 
-/** Returns the tree that was built for a source. If there is none yet, it asks for one. */
+/** Returns the bundle that was built for a source. If there is none yet, it asks for one. */
 function mergedBundle(
   basis: Basis,
   file: UnitFile,
@@ -134,7 +135,7 @@ function mergedBundle(
 }
 
 /**
- * Lists the trees that had this path in earlier revisions, newest first. A revision that was not
+ * Lists the bundles that had this path in earlier revisions, newest first. A revision that was not
  * completed may have served too, so it is included, but it displaces no completed one.
  */
 function earlierVersions(
@@ -175,7 +176,7 @@ function filesOf(snapshot: ClusterSnapshot, hashes: readonly string[]): UnitFile
   return [...new Set(hashes)].flatMap((hash) => tryParseUnitFile(snapshot.files.get(hash)) ?? []);
 }
 
-/** Returns the tree that a file has at a destination, for the architecture of another source. */
+/** Returns the bundle that a file has at a destination, for the architecture of another source. */
 function bundleAt(
   file: UnitFile,
   place: string,

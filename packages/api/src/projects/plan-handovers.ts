@@ -73,7 +73,7 @@ function holdersOf(snapshot: ClusterSnapshot, name: string): string[] {
 }
 
 /**
- * The steps are in the order in which a rolling change would give the new units their turn.
+ * The steps are in the order in which a rolling update would give the new units their turn.
  * @returns null if the new places are not on the machines of the old units
  */
 function stepsByMachine(

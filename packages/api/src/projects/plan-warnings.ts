@@ -40,7 +40,7 @@ export function planWarningFinder(
     const isPlaced = copies.some((copy) => isHolder(copy) && snapshot.machines.has(copy.machine));
     return isPlaced ? [`no machine can take it with its new file: ${placement.reason}`] : [];
   };
-  // Only an undo can lack trees. Any other client has the files, and uploads them after the plan.
+  // Only an undo can lack bundles. Any other client has the files, and uploads them after the plan.
   const ofFiles = ({ unit }: PlannedUnitChangeBody): string[] => {
     if (draft.request.undo === undefined) return [];
     return bundleDigestsBySource(wanted.files.get(hashes.get(unit) ?? '') ?? '')

@@ -24,7 +24,7 @@ type Summary = ProjectsBody['projects'][number];
 type Status = Pick<Summary, 'state' | 'why' | 'stuckAt'>;
 type Source = Pick<Summary, 'number' | 'origin' | 'subject' | 'restores'>;
 
-/** Caches the list, which may need a scheduler model, and is used for the causes too. */
+/** Caches the list, which may need a scheduler model, and is used for the problems too. */
 const rendered = new WeakMap<ClusterSnapshot, ProjectsBody>();
 
 /** Lists the projects, except those with an unreadable revision, which `/v1/cluster` reports. */
@@ -48,7 +48,7 @@ export function renderProjects(
   return body;
 }
 
-/** Returns the rolling changes outside of rollouts that are stuck, by the rule for rollouts. */
+/** Returns the rolling updates outside of rollouts that are stuck, by the rule for rollouts. */
 export function stuckRollingUpdates(
   snapshot: ClusterSnapshot,
   explainer: PlacementExplainer,

@@ -12,7 +12,7 @@ const keptReasons = new WeakMap<
 >();
 
 /**
- * Sums up the rolling changes in which copies still wait for their turn, by template or unit.
+ * Sums up the rolling updates in which copies still wait for their turn, by template or unit.
  * @param now - boot-clock ms
  */
 export function renderRollingUpdates(

@@ -74,7 +74,7 @@ describe('a sticky unit', () => {
     ]);
   });
 
-  test('is not taken from a home that runs it, and is a problem until a move decides', async () => {
+  test('is not taken from a pinned machine that runs it, and is a problem until a move decides', async () => {
     api.cluster.report(await api.cluster.assign(db, here));
     expect((await note(other, dataOn(other))).stickyData).toMatchObject([{ follows: false }]);
     await api.cluster.restore({ hold: 'over' });

@@ -121,7 +121,7 @@ describe('during the hold', () => {
     expect((await read()).restore?.hold).toBe('held');
   });
 
-  test('its cause is not drowned by those that only follow from it', async () => {
+  test('its problem is not drowned by those that only follow from it', async () => {
     api.cluster.store.put(
       '/muster/leader',
       JSON.stringify({ machine: here, apiUrl: null, nonce: 'n' }),

@@ -58,7 +58,7 @@ test.each<[string, () => unknown, string[]]>([
   expect(await problems()).toMatchObject(codes.map((code) => ({ code, machines: [idOf(1)] })));
 });
 
-test('a copy that a proxy cannot reach is a cause for as long as the copy is up', async () => {
+test('a copy that a proxy cannot reach is a problem for as long as the copy is up', async () => {
   routed.serveShop();
   routed.load(1, { unreachable: [{ unit: 'shop@2.service', machine: idOf(2), port: 20_419 }] });
   expect(await problems()).toMatchObject([
@@ -68,7 +68,7 @@ test('a copy that a proxy cannot reach is a cause for as long as the copy is up'
   expect(await problems()).toEqual([]);
 });
 
-test('a copy that is newer than the probes of a proxy is listed, but is no cause', async () => {
+test('a copy that is newer than the probes of a proxy is listed, but is no problem', async () => {
   routed.serveShop();
   const unprobed = async () =>
     (await get<RoutesBody>('/v1/routes')).proxies.map((each) => each.unprobed);
@@ -94,7 +94,7 @@ test('a unit without an address is wanted, and an unhealthy copy is the last res
   });
 });
 
-test('routes with copies and no proxy are one cause, unless the proxy is starting', async () => {
+test('routes with copies and no proxy are one problem, unless the proxy is starting', async () => {
   routed.setHost();
   expect(await problems()).toEqual([]);
   routed.startShop();
@@ -127,7 +127,7 @@ test('that time ends although no record changes', async () => {
   await until('the cause', async () => (await problems()).length === 1);
 });
 
-test('a certificate is a cause in the last sixth of its life, and after it', async () => {
+test('a certificate is a problem in the last sixth of its life, and after it', async () => {
   routed.serveShop();
   routed.certify(15);
   routed.setHost({ order: failedOrder });
@@ -147,7 +147,7 @@ test('a certificate is a cause in the last sixth of its life, and after it', asy
   ]);
 });
 
-test('a failed order is a cause at once if the served certificate is from another CA', async () => {
+test('a failed order is a problem at once if the served certificate is from another CA', async () => {
   const source = 'https://ca.test/directory';
   routed.serveShop();
   routed.setHost({ order: { ...failedOrder, source } });

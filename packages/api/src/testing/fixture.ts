@@ -34,7 +34,7 @@ export interface Sent {
 /** An API server on a unix socket, for tests. Its cluster is in memory and has one machine. */
 export class ApiFixture {
   readonly cluster = new PlacedCluster();
-  /** After `keepers.pick(here)`, the server takes uploads. */
+  /** After `bundleReplicas.pick(here)`, the server takes uploads. */
   readonly bundleReplicas = new TestBundleReplicas(this.cluster);
   readonly socketPath: string;
   /** The warnings and errors that the server has logged. */

@@ -20,7 +20,7 @@ import type { PlacedCluster } from '../../../registry/src/testing/placed-cluster
 
 const keys = createKeyBuilder('/muster');
 
-/** Plays the leader and the machines' loops for the trees of a cluster in memory. */
+/** Plays the leader and the machines' loops for the bundles of a cluster in memory. */
 export class TestBundleReplicas {
   /** The machines whose stores have no room. */
   readonly full = new Set<string>();
@@ -42,7 +42,7 @@ export class TestBundleReplicas {
     await this.seen();
   }
 
-  /** Returns the store of a machine, on disk. The machine announces the trees in it. */
+  /** Returns the store of a machine, on disk. The machine announces the bundles in it. */
   storeOf(machine: string): BundleStore {
     const known = this.#stores.get(machine);
     if (known !== undefined) return known;
@@ -61,7 +61,7 @@ export class TestBundleReplicas {
     rmSync(this.#dir, { recursive: true, force: true });
   }
 
-  /** Has a machine fetch a tree from another one. */
+  /** Has a machine fetch a bundle from another one. */
   async copy(digest: Digest, from: string, to: string): Promise<void> {
     const [source, target] = [this.storeOf(from), this.storeOf(to)];
     const manifest = await source.manifest(digest);
@@ -74,7 +74,7 @@ export class TestBundleReplicas {
     await this.seen();
   }
 
-  /** Removes a tree from all stores. Its record stays. */
+  /** Removes a bundle from all stores. Its record stays. */
   async lose(digest: Digest): Promise<void> {
     for (const [machine, store] of this.#stores) {
       await store.remove(digest, async () => true);
@@ -84,7 +84,7 @@ export class TestBundleReplicas {
     await this.seen();
   }
 
-  /** Removes the record of a tree, as the leader does. */
+  /** Removes the record of a bundle, as the leader does. */
   async collect(digest: Digest): Promise<void> {
     await this.#delete(keys.tree(digest));
     await this.seen();
@@ -138,7 +138,7 @@ export class TestBundle {
     return client.putBundle(this.manifest, files, { downloads });
   }
 
-  /** Returns the text of a service that has this tree at /opt/shop. */
+  /** Returns the text of a service that has this bundle at /opt/shop. */
   unitFile(command = '/opt/shop/web'): string {
     return `[Service]\nExecStart=${command}\n\n[X-Fleet]\nFiles=dist:/opt/shop\n\n[X-Files]\nTree=sha256:${this.digest}:/opt/shop\n`;
   }

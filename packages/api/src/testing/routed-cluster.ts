@@ -11,7 +11,9 @@ const dayMs = 86_400_000;
 
 export const shop = 'shop.example.com';
 
-/** Writes the records of routes as the leader and the entry machines do. It needs three machines. */
+/**
+ * Writes the records of routes as the leader and the ingress machines do. It needs three machines.
+ */
 export class RoutedCluster {
   readonly #made: MadeUpCluster;
   readonly #at: number;

@@ -71,12 +71,12 @@ export interface UnitWriteContext {
   readonly templateProject?: Unit['project'];
   /** Where the unit runs now. It is `noPlacements` unless `writeNeedsPlacements` is true. */
   readonly placements: UnitPlacements;
-  /** The records of rolling changes, by `RollingChange.name`. */
+  /** The records of rolling updates, by `RollingUpdate.name`. */
   readonly changes: ReadonlyMap<string, RollingUpdate>;
   /** The copies of the unit that machines keep since a restore, if there are any. */
   readonly kept?: readonly KeptCopy[] | undefined;
   readonly origin: Origin;
-  /** Identifies the request for a rolling change. */
+  /** Identifies the request for a rolling update. */
   readonly requestId: string;
 }
 
@@ -159,7 +159,7 @@ function failureOf(
   { current, changes }: UnitWriteContext,
   hash: string,
 ): ChangeFailure | null {
-  // A new unit that is no instance has no last good file, so an old failure does not apply.
+  // A new unit that is no instance has no last healthy version, so an old failure does not apply.
   if (isTemplate || (current === null && changes.has(name))) return null;
   return storedFailureOfUnitFile(
     { changes },
@@ -219,7 +219,7 @@ function rerunPart(
 }
 
 /**
- * Decides the field `rolling`. A rolling change applies to a unit that stays launched, and goes on
+ * Decides the field `rolling`. A rolling update applies to a unit that stays launched, and goes on
  * through requests that neither change the file nor restart it everywhere. Other requests apply to
  * all machines at once. After a failure, only `replace` without `rolling` forces the file.
  */
@@ -247,7 +247,7 @@ function rollingPart(
 }
 
 /**
- * Whether a request for the same file affects its rolling change, by retrying failed units or by
+ * Whether a request for the same file affects its rolling update, by retrying failed units or by
  * giving the file to all copies now.
  */
 function changesRolling(

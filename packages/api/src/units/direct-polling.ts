@@ -15,7 +15,7 @@ const maxPauseMs = 200;
 
 /**
  * The fast path of a wait. It polls a few units directly while this process still loads the whole
- * cluster. Failures, global units, rolling changes and removals are left to `waitForUnits`.
+ * cluster. Failures, global units, rolling updates and removals are left to `waitForUnits`.
  * @param opening - resolves when the cluster is loaded
  * @returns all lines of the wait if the units reach their state before that, and otherwise null
  */

@@ -39,7 +39,7 @@ export async function planUnits(
   const rolling = dryRun.filter(({ unit, file }) => file !== null && unit.rolling !== undefined);
   const { units, others } = explainer.preview(snapshot, {
     units: dryRun.map(({ unit, file }) => {
-      // The preview shows where a rolling change ends, so no copy of it waits for its turn.
+      // The preview shows where a rolling update ends, so no copy of it waits for its turn.
       const { rolling: _, ...changed } = unit;
       const createRevision = unit.createRevision === 0 ? next : unit.createRevision;
       return { ...(file === null ? unit : changed), createRevision };

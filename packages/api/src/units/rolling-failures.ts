@@ -14,7 +14,7 @@ import type { AwaitedUnit, WaitOutcome } from './wait-outcome.ts';
 
 const launched = { until: 'launched', machines: null, afterRevision: 0 } as const;
 
-/** The progress of the copies that a failure sends back to their last good file. */
+/** The progress of the copies that a failure sends back to their last healthy version. */
 type WayBack = 'none' | 'under-way' | 'back' | 'failed';
 
 const wayBackPhrases = {
@@ -23,7 +23,7 @@ const wayBackPhrases = {
   failed: '; its last good file fails as well',
 } as const;
 
-/** Finds rolling changes that have stopped because a unit failed with the new content. */
+/** Finds rolling updates that have stopped because a unit failed with the new content. */
 export class RollingFailureDetector {
   readonly #snapshot: ClusterSnapshot;
   readonly #subjectOf: (name: string) => AwaitedUnit;

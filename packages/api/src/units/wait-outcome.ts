@@ -33,7 +33,7 @@ export type WaitOutcome =
       readonly why: string;
       /** No machine has the unit. `Explainer.pending` gives the reason. */
       readonly isUnplaced?: true;
-      /** The unit waits for its turn in a rolling change. */
+      /** The unit waits for its turn in a rolling update. */
       readonly isInTurn?: true;
     };
 

@@ -194,7 +194,7 @@ async function readStored(
   return { stored, changes };
 }
 
-/** Returns the fields of the results that concern rolling changes, by unit. */
+/** Returns the fields of the results that concern rolling updates, by unit. */
 async function notesOf(
   registry: UnitRegistry,
   requests: readonly CheckedUnitRequest[],

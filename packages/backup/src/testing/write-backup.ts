@@ -11,7 +11,7 @@ export interface TestBackup {
   /** As `etcdctl snapshot save` writes it. The default only looks like one. */
   readonly snapshot?: Uint8Array;
   readonly manifest?: Partial<BackupManifest>;
-  /** `treeOf` of the package `files` makes these. */
+  /** `bundleOf` of the package `files` makes these. */
   readonly bundles?: readonly { manifest: Manifest; contentOf: (path: string) => Uint8Array }[];
   readonly recipients?: readonly string[];
 }

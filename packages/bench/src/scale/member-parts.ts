@@ -25,7 +25,7 @@ export interface Member {
 
 export const architecture = 'x86-64';
 
-/** The only file of `programTree`. */
+/** The only file of `programBundle`. */
 export const program = Buffer.alloc(100_000, 'program');
 
 export const programBundle = makeManifest([
@@ -45,7 +45,7 @@ export function etcdTlsOf({ id, key, issued }: Member): Record<'ca' | 'cert' | '
   return { ca: Buffer.from(ca), cert: Buffer.from(cert), key: Buffer.from(key) };
 }
 
-/** A worker that holds the tree gives it from memory, because simulated machines have no API. */
+/** A worker that holds the bundle gives it from memory, because simulated machines have no API. */
 const otherWorker: RemoteBundleReader = {
   bundleManifest: async () => programBundle,
   async *readBundle(_, selection) {

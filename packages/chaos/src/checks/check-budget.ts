@@ -10,7 +10,7 @@ interface Gap {
 }
 
 /**
- * B1: rolling changes let only one instance of a template be down at a time (`MaxUnavailable=`).
+ * B1: rolling updates let only one instance of a template be down at a time (`MaxUnavailable=`).
  * Only the part of a round before its first fault is judged, and templates for which nothing else
  * was requested.
  */

@@ -23,7 +23,7 @@ export function addFilesCommand(program: Command, context: CommandContext): void
     });
 }
 
-/** Sorts trees by the first unit that uses them. Unused trees come last. */
+/** Sorts bundles by the first unit that uses them. Unused bundles come last. */
 function byUse(a: Row, b: Row): number {
   const [[first], [second]] = [usersOf(a), usersOf(b)];
   if (first === undefined || second === undefined) return b.usedBy.length - a.usedBy.length;

@@ -46,7 +46,7 @@ type Row = RoutesBody['routes'][number];
 const noRoutes =
   'No unit has a route. Add Ports=auto and Route=shop.example.com to [X-Fleet] of a service.';
 
-/** @param entries - the number of entry machines */
+/** @param entries - the number of ingress machines */
 function routeColumns(entries: number, isFull: boolean): Columns<Row> {
   const normal = ['route', 'units', 'up', 'proxies', 'certificate'];
   return {

@@ -88,7 +88,7 @@ export function matchesMachine(machine: PresentMachine, text: string): boolean {
 async function knownMachines(client: ApiClient): Promise<readonly KnownMachine[]> {
   const known = await client.machineNames();
   if (known !== null) return known.machines;
-  // An older musterd knows the names of absent machines only from the homes of sticky units.
+  // An older musterd knows the names of absent machines only from the pins of sticky units.
   const [{ machines, absent }, homes] = await Promise.all([client.allMachines(), client.pins()]);
   const names = new Map<string, string[]>(absent.map(({ id }) => [id, []]));
   for (const { machine, hostname } of homes)

@@ -34,7 +34,7 @@ const changedDirectoriesText = 'the state directories have changed meanwhile: tr
 
 /**
  * Moves a sticky unit with its state directories, or finishes such a move. The copy is verified and
- * in place before the home changes, and the home alone decides on which machine the units start.
+ * in place before the pin changes, and the pin alone decides on which machine the units start.
  * @returns the units that have moved, and the old directories. Null if the unit is there already.
  */
 export async function moveWithData(
@@ -292,7 +292,7 @@ class DataMove {
     });
   }
 
-  /** Starts the units at their old home, and removes the copy. The home must not be changing. */
+  /** Starts the units on their old machine, and removes the copy. The pin must not be changing. */
   async #giveUp({ source, target }: Machines, cause: unknown): Promise<never> {
     const { launched, paths } = this.#record;
     try {
@@ -308,7 +308,7 @@ class DataMove {
     throw cause;
   }
 
-  /** Tells by the homes whether the units have moved. @throws if they are on neither machine */
+  /** Tells by the pins whether the units have moved. @throws if they are on neither machine */
   async #hasArrived(): Promise<boolean> {
     const { from, to, units } = this.#record;
     const pins = (await this.#client.pins()).filter(({ unit }) => units.includes(unit));

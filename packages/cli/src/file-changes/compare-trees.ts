@@ -1,7 +1,7 @@
 import { comparePaths } from '@muster/core/files';
 import type { Digest, Manifest, ManifestEntry, BundleSize } from '@muster/core/files';
 
-/** The old and new tree at one destination of a unit. A digest is null if there is no tree. */
+/** The old and new bundle at one destination of a unit. A digest is null if there is no bundle. */
 export interface BundleDigestPair {
   /**
    * The destination or relative host path, with a suffix `:arch=…` if it is for one architecture.
@@ -12,7 +12,7 @@ export interface BundleDigestPair {
 }
 
 export interface FileChange {
-  /** The path inside the tree. It is empty if the tree is a single file. */
+  /** The path inside the bundle. It is empty if the bundle is a single file. */
   readonly path: string;
   readonly change: 'changed' | 'new' | 'removed';
   readonly before: ManifestEntry | null;
@@ -27,13 +27,13 @@ export interface BundleComparison {
   readonly unchanged: number;
 }
 
-/** The change that a plan makes to the tree at one destination, as `-o json` prints it. */
+/** The change that a plan makes to the bundle at one destination, as `-o json` prints it. */
 export interface BundleChange extends BundleDigestPair {
   /** The source as the unit file names it. Null if it is unknown, as in an undo. */
   readonly source: string | null;
-  /** The size of the new tree. Null if there is no new tree, or its size is unknown. */
+  /** The size of the new bundle. Null if there is no new bundle, or its size is unknown. */
   readonly size: BundleSize | null;
-  /** Null if there is no new tree, or if either manifest is unavailable. */
+  /** Null if there is no new bundle, or if either manifest is unavailable. */
   readonly comparison: BundleComparison | null;
 }
 
@@ -41,7 +41,7 @@ export function bundlePairKey({ place, before, after }: BundleDigestPair): strin
   return `${before} ${after} ${place}`;
 }
 
-/** Compares the files, links and empty folders of two trees. Other folders are implied. */
+/** Compares the files, links and empty folders of two bundles. Other folders are implied. */
 export function compareBundles(older: Manifest | null, newer: Manifest): BundleComparison {
   const [olds, news] = [leavesOf(older), leavesOf(newer)];
   const folders = new Set(newer.entries.filter(isFolder).map(({ path }) => path));

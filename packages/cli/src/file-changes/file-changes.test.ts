@@ -84,7 +84,7 @@ test('a folder is shown with counts, names, and the diffs of its text files', as
   ]);
 });
 
-test('a tree of one file is shown as its diff', async () => {
+test('a bundle of one file is shown as its diff', async () => {
   expect(await lines({ '': 'a: 1\nworkers: 2\n' }, { '': 'a: 1\nworkers: 4\n' })).toEqual([
     '/opt  (dist)',
     '  - workers: 2',
@@ -121,11 +121,11 @@ test('names and contents reach the terminal without control characters', async (
   expect(shown.join('')).not.toMatch(/[\p{Cc}\p{Cf}]/u);
 });
 
-test('a new tree is only counted', async () => {
+test('a new bundle is only counted', async () => {
   expect(await lines(null, { a: 'x'.repeat(2048), b: '' })).toEqual(['/opt  (dist): 2 files, 2K']);
 });
 
-test('there is less detail if the cluster does not give the old tree, or gives wrong bytes', async () => {
+test('there is less detail if the cluster does not give the old bundle, or gives wrong bytes', async () => {
   const bundles = [{ a: '1\n' }, { a: '2\n' }] as const;
   const refuse = (): Promise<never> => Promise.reject(new Error('403'));
   expect(await lines(...bundles, { bundleManifest: refuse })).toEqual([
@@ -142,7 +142,7 @@ test('there is less detail if the cluster does not give the old tree, or gives w
   expect(await lines(...bundles, { readBundle: lie })).toEqual(withoutDiff);
 });
 
-test('only the places whose tree changes are pairs', () => {
+test('only the places whose bundle changes are pairs', () => {
   const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
   const before = [`sha256:${a}:/same`, `sha256:${a}:/x:arch=arm64`, `sha256:${a}:./gone`];
   const after = [`sha256:${b}:/new`, `sha256:${b}:/x:arch=arm64`, `sha256:${a}:/same`];

@@ -12,7 +12,7 @@ import { maxListedFiles } from './change-lines.ts';
 import { compareBundles, bundlePairKey } from './compare-trees.ts';
 import type { FileChange, BundleChange, BundleDigestPair } from './compare-trees.ts';
 
-/** Gives access to a plan's trees. A tree that is not local is fetched from the cluster. */
+/** Gives access to a plan's bundles. A bundle that is not local is fetched from the cluster. */
 export interface PlanBundleSources {
   readonly local: LocalBundles;
   readonly cluster: Pick<ApiClient, 'bundleManifest' | 'readBundle'>;
@@ -23,8 +23,8 @@ export interface PlanBundleSources {
 const maxDiffBytes = 64 * 1024;
 
 /**
- * Compares the trees of each distinct pair. It never fails: a plan is decided by digests alone, so
- * an unavailable tree only means fewer details.
+ * Compares the bundles of each distinct pair. It never fails: a plan is decided by digests alone,
+ * so an unavailable bundle only means fewer details.
  */
 export async function readBundleChanges(
   pairs: readonly BundleDigestPair[],

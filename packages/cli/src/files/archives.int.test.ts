@@ -100,7 +100,7 @@ const generatedFile = fc.record({
   ),
 });
 
-test('a disk, a commit and the archives of GNU tar and git give the same tree', async () => {
+test('a disk, a commit and the archives of GNU tar and git give the same bundle', async () => {
   const formats = fc.constantFrom('gnu', 'pax', 'oldgnu');
   const files = fc.array(generatedFile, { maxLength: 12 });
   const property = fc.asyncProperty(files, formats, fc.boolean(), async (all, format, hasRules) => {

@@ -96,7 +96,7 @@ function inspect(
   path: string,
   full: string,
 ): { entry: FileSourceEntry; children: readonly Dirent[] } {
-  // A name that is not UTF-8 cannot be passed back to the OS. `readTree` rejects it later.
+  // A name that is not UTF-8 cannot be passed back to the OS. `readBundle` rejects it later.
   if (!isUtf8Name(path)) return { entry: emptySourceEntry(path, 'file'), children: [] };
   try {
     const stats = lstatSync(full);

@@ -25,7 +25,7 @@ import { manifestOf } from './read-tree.ts';
 import { FileSourceReader } from './source-reader.ts';
 import type { FileSourceOptions } from './source-reader.ts';
 
-/** Callbacks that receive the trees, errors and warnings found while sources are read. */
+/** Callbacks that receive the bundles, errors and warnings found while sources are read. */
 interface SourceCallbacks {
   readonly addBundle: (bundle: LocalBundle) => void;
   readonly refuse: (place: FileLocation, message: string) => void;
@@ -42,10 +42,10 @@ interface PlacedSource {
   readonly option: OptionWithLocation;
 }
 
-/** A placeholder digest for a tree that was not read. Such a text is checked but never stored. */
+/** A placeholder digest for a bundle that was not read. Such a text is checked but never stored. */
 const unknownDigest = '0'.repeat(64);
 
-/** Resolves the file sources of a unit to trees, whose digests go into `[X-Files]`. */
+/** Resolves the file sources of a unit to bundles, whose digests go into `[X-Files]`. */
 export class FileSourceResolver {
   readonly #reader: FileSourceReader;
   readonly #findings: SourceCallbacks;
@@ -132,7 +132,7 @@ export class FileSourceResolver {
   /**
    * Decides whether a service's relative paths are left unresolved, with a warning. Earlier
    * versions stored such paths, and systemd ignored them. That continues if the unit is stored that
-   * way or its files cannot be uploaded, unless the unit already has a tree in the cluster.
+   * way or its files cannot be uploaded, unless the unit already has a bundle in the cluster.
    */
   async #isLeftToSystemd(
     unit: string,
@@ -209,7 +209,7 @@ export class FileSourceResolver {
     }
   }
 
-  /** Reads the tree of a source. Returns only a digest if reading it would need a cluster. */
+  /** Reads the bundle of a source. Returns only a digest if reading it would need a cluster. */
   async #bundleOf(
     file: PlacedFile,
     placed: PlacedSource,
@@ -232,7 +232,9 @@ export class FileSourceResolver {
     }
   }
 
-  /** Falls back to the tree named in `[X-Files]`, as in `cat` output, if the source is missing. */
+  /**
+   * Falls back to the bundle named in `[X-Files]`, as in `cat` output, if the source is missing.
+   */
   async #writtenBundle(digest: Digest, placed: PlacedSource): Promise<LocalBundle | Digest> {
     const { source } = placed.source;
     const named = `the tree ${digest.slice(0, 8)} that [X-Files] names`;
@@ -268,14 +270,14 @@ function isRequired({ source, option }: PlacedSource): boolean {
   return source.option !== 'EnvironmentFile' || !option.value.startsWith('-');
 }
 
-/** The trees of one unit by option index. For a tree that was not read, only the digest. */
+/** The bundles of one unit by option index. For a bundle that was not read, only the digest. */
 type BundlesByOptionIndex = ReadonlyMap<number, LocalBundle | Digest>;
 
 /**
- * Adds mount point entries to trees. Otherwise systemd or podman would create them in the store.
+ * Adds mount point entries to bundles. Otherwise systemd or podman would create them in the store.
  */
 class MountPointAdder {
-  /** Caches extended manifests, as many units may need the same mount points in a large tree. */
+  /** Caches extended manifests, as many units may need the same mount points in a large bundle. */
   readonly #manifests = new Map<string, Manifest>();
 
   /** @throws {FileSourceError} if an existing entry conflicts with a mount point */
@@ -296,8 +298,8 @@ class MountPointAdder {
 }
 
 /**
- * Returns the key under which the cluster caches the tree of a URL. It includes the mount points,
- * which change the tree. Otherwise a unit's digest would depend on other units.
+ * Returns the key under which the cluster caches the bundle of a URL. It includes the mount points,
+ * which change the bundle. Otherwise a unit's digest would depend on other units.
  * @throws {FileSourceError}
  */
 function downloadCacheKey(

@@ -90,12 +90,12 @@ export class XFilesDigestWriter {
   }
 }
 
-/** Loads the upload code on demand, because most commands have no trees to send. */
+/** Loads the upload code on demand, because most commands have no bundles to send. */
 export function importBundleUploader(): Promise<typeof Uploader> {
   return import('./upload-trees.ts');
 }
 
-/** Uploads the trees that the cluster lacks, if any, and then calls `store`. */
+/** Uploads the bundles that the cluster lacks, if any, and then calls `store`. */
 export async function storeAfterBundleUpload<T>(
   sender: Uploader.UploadContext,
   bundles: LocalBundles | undefined,

@@ -14,7 +14,9 @@ export interface FileSourceEntry {
   readonly problem?: string;
 }
 
-/** Entry types that a tree cannot contain. They are rejected unless `.musterignore` lists them. */
+/**
+ * Entry types that a bundle cannot contain. They are rejected unless `.musterignore` lists them.
+ */
 type Unfit = 'device' | 'socket' | 'named pipe' | 'submodule' | 'unreadable';
 
 /**

@@ -10,7 +10,7 @@ export interface LocalBundle {
   readonly label: string;
   /** Where the source is on the disk or in the commit. Absent for a URL. */
   readonly path?: string;
-  /** The cache keys under which the cluster maps a downloaded URL to this tree. */
+  /** The cache keys under which the cluster maps a downloaded URL to this bundle. */
   readonly downloads?: readonly string[];
   /** Whether `LoadCredential=` or `EnvironmentFile=` uses it. Plans then hide its content. */
   readonly isCredential?: boolean;
@@ -18,7 +18,7 @@ export interface LocalBundle {
 
 export type LocalBundles = ReadonlyMap<Digest, LocalBundle>;
 
-/** A source of files cannot be read, or is not allowed in a tree. */
+/** A source of files cannot be read, or is not allowed in a bundle. */
 export class FileSourceError extends Error {
   override readonly name: string = 'FileSourceError';
   /** One sentence for each problem, with the path and the remedy. */
@@ -35,7 +35,7 @@ export class MissingSourceError extends FileSourceError {
   override readonly name = 'MissingSourceError';
 }
 
-/** Joins a source's label and a path in its tree for messages, as in `../dist/bin/web`. */
+/** Joins a source's label and a path in its bundle for messages, as in `../dist/bin/web`. */
 export function displayPath(label: string, path: string): string {
   return path === '' ? label : `${label.replace(/\/+$/, '')}/${path}`;
 }

@@ -19,7 +19,7 @@ interface Handlers {
 
 const blockBytes = 512;
 const maxMetaBytes = 1024 ** 2;
-/** The size limit of a tree, plus an allowance for tar headers and padding. */
+/** The size limit of a bundle, plus an allowance for tar headers and padding. */
 const maxArchiveBytes = bundleLimits.bytes + 1024 ** 3;
 const gzipMagic = '1f8b';
 const otherFormats: Readonly<Record<string, string>> = {

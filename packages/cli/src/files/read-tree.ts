@@ -76,7 +76,7 @@ export function manifestOf(entries: readonly ManifestEntry[], label: string): Ma
   }
 }
 
-/** Returns the exceeded tree limit as text, such as `4G`, or null if none is exceeded. */
+/** Returns the exceeded bundle limit as text, such as `4G`, or null if none is exceeded. */
 export function exceededBundleLimit(entries: number, bytes: number): string | null {
   if (entries > bundleLimits.entries) return `${bundleLimits.entries} entries`;
   return bytes > bundleLimits.bytes ? formatBytes(bundleLimits.bytes) : null;
@@ -241,7 +241,7 @@ class SourceErrorCollector {
     return displayPath(folder, ignoreFileName);
   }
 
-  /** Records an error if the entry cannot be a part of a tree. */
+  /** Records an error if the entry cannot be a part of a bundle. */
   check({ path, type, target, problem = '' }: FileSourceEntry): void {
     if (!isUtf8Name(path)) this.#add(path, 'has a name that is not UTF-8', 'rename it');
     else if (type === 'unreadable') this.unreadable(path, problem);

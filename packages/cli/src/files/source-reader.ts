@@ -38,7 +38,7 @@ export interface FileSourceOptions {
   readonly isUnchanged?: boolean;
 }
 
-/** A tree, with the warnings that came up while it was read. */
+/** A bundle, with the warnings that came up while it was read. */
 interface ReadSource {
   readonly bundle: LocalBundle;
   readonly warnings: readonly string[];
@@ -60,8 +60,8 @@ export class FileSourceReader {
   }
 
   /**
-   * Downloads a URL, unless the cluster already has the resulting tree.
-   * @param key - the cache key under which the cluster may have that tree
+   * Downloads a URL, unless the cluster already has the resulting bundle.
+   * @param key - the cache key under which the cluster may have that bundle
    * @returns null if there is no cluster
    * @throws {FileSourceError}
    */
@@ -91,7 +91,7 @@ export class FileSourceReader {
     }));
   }
 
-  /** Returns a tree of one empty file, which replaces a missing optional file. */
+  /** Returns a bundle of one empty file, which replaces a missing optional file. */
   emptyFile(label: string): Promise<LocalBundle> {
     const listing: FileSourceListing = {
       kind: 'commit',
@@ -103,7 +103,9 @@ export class FileSourceReader {
     return readBundle(listing, { label, progress: this.#progress, warn: () => {} });
   }
 
-  /** Fetches a tree from the cluster, even an unrecorded one of a kept unit. Null if not found. */
+  /**
+   * Fetches a bundle from the cluster, even an unrecorded one of a kept unit. Null if not found.
+   */
   async storedBundle(digest: Digest, label: string): Promise<LocalBundle | null> {
     const { connect, signal } = this.#options;
     if (connect === null) return null;
@@ -128,8 +130,9 @@ export class FileSourceReader {
   }
 
   /**
-   * Keeps a unit's stored tree if the new one differs only in macOS Finder metadata, which earlier
-   * versions uploaded. That way, upgrading musterctl restarts no service and repeats no job.
+   * Keeps a unit's stored bundle if the new one differs only in macOS Finder metadata, which
+   * earlier versions uploaded. That way, upgrading musterctl restarts no service and repeats no
+   * job.
    */
   async unlessOnlyFinderDiffers(
     bundle: LocalBundle,
@@ -153,7 +156,9 @@ export class FileSourceReader {
     return bundle;
   }
 
-  /** Lists the cluster's trees. Empty for the `reader` role. @throws {ApiError} `older-version` */
+  /**
+   * Lists the cluster's bundles. Empty for the `reader` role. @throws {ApiError} `older-version`
+   */
   async storedBundles(): Promise<BundlesBody['trees']> {
     const { connect } = this.#options;
     if (connect === null) return [];

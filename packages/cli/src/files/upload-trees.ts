@@ -12,7 +12,7 @@ import { changedWhileReadMessage, FileSourceError } from './local-tree.ts';
 import type { LocalBundle, LocalBundles } from './local-tree.ts';
 import { TransferProgress } from './transfer-progress.ts';
 
-/** For each tree, the files that the cluster lacks. */
+/** For each bundle, the files that the cluster lacks. */
 export type FilesToUploadByBundle = ReadonlyMap<Digest, FileSelection>;
 
 export interface UploadContext {
@@ -25,10 +25,10 @@ export interface UploadContext {
   readonly missing?: FilesToUploadByBundle | undefined;
 }
 
-/** The number of upload attempts. A retry is needed only after a race with a tree's removal. */
+/** The number of upload attempts. A retry is needed only after a race with a bundle's removal. */
 const maxAttempts = 3;
 
-/** Returns the trees that the cluster needs uploaded, or whose URL it has not cached. */
+/** Returns the bundles that the cluster needs uploaded, or whose URL it has not cached. */
 export async function bundlesNeedingUpload(
   client: ApiClient,
   bundles: LocalBundles,
@@ -40,7 +40,7 @@ export async function bundlesNeedingUpload(
   });
 }
 
-/** Returns the stored trees that need no upload, each with the cache keys of its URLs. */
+/** Returns the stored bundles that need no upload, each with the cache keys of its URLs. */
 export async function fetchUploadedBundles(
   client: ApiClient,
 ): Promise<Map<Digest, readonly string[]>> {
@@ -48,7 +48,7 @@ export async function fetchUploadedBundles(
   return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
 }
 
-/** Turns a 403 into null, because the `reader` role may plan but may not query trees. */
+/** Turns a 403 into null, because the `reader` role may plan but may not query bundles. */
 export function nullIfForbidden(error: unknown): null {
   if (error instanceof ApiError && error.status === 403) return null;
   throw error;
@@ -75,21 +75,23 @@ function contentOf({ sha256, isExecutable }: FileEntry): string {
   return `${sha256} ${isExecutable}`;
 }
 
-/** Uploads the missing trees and calls `store`. Both are retried if a tree is reported missing. */
+/**
+ * Uploads the missing bundles and calls `store`. Both are retried if a bundle is reported missing.
+ */
 export function uploadBundlesThenStore<T>(
   sender: UploadContext,
   bundles: LocalBundles,
   store: () => Promise<T>,
 ): Promise<T> {
   return whileMissing(async (isAgain) => {
-    // A retry sends all trees, because the cluster's list of trees may be stale.
+    // A retry sends all bundles, because the cluster's list of bundles may be stale.
     if (isAgain) await sendAll({ ...sender, missing: undefined }, [...bundles.values()]);
     else await sendAll(sender, await bundlesToSend(sender, bundles));
     return store();
   });
 }
 
-/** Picks the trees to upload, including recorded ones that turn out to be unreadable. */
+/** Picks the bundles to upload, including recorded ones that turn out to be unreadable. */
 async function bundlesToSend(sender: UploadContext, bundles: LocalBundles): Promise<LocalBundle[]> {
   const unsent = new Set(await bundlesNeedingUpload(sender.client, bundles));
   for (const bundle of bundles.values()) {

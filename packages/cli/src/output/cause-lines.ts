@@ -4,7 +4,7 @@ import { escapeControls } from './plain-text.ts';
 
 type ClusterProblem = ClusterProblemsBody['causes'][number];
 
-/** Causes whose reason is omitted here, because `musterctl status` prints it further up. */
+/** Problems whose reason is omitted here, because `musterctl status` prints it further up. */
 const explainedAbove = new Set([
   'no-leader',
   'brake-on',
@@ -33,7 +33,7 @@ function linesOf(problem: ClusterProblem): string[] {
   return [`    ${labelled(title)}`, ...lines.map((line) => `      ${line}`)];
 }
 
-/** Suggests a command that shows details of a cause, in place of the link on the web page. */
+/** Suggests a command that shows details of a problem, in place of the link on the web page. */
 function hintOf({ code, units, example }: ClusterProblem): string {
   if (code === 'unit-pending')
     return `See all reasons: musterctl explain ${forShell(units[0] ?? '')}`;

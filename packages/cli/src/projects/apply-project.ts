@@ -57,7 +57,7 @@ export async function applyProject(
   await assertAccepted(apply);
   const sender = { terminal, client, missing: planned.missing, isText: options.output === 'text' };
   if (!plan.hasChanges) {
-    // Re-upload trees that the cluster has lost. No unit changes, so no confirmation is needed.
+    // Re-upload bundles that the cluster has lost. No unit changes, so no confirmation is needed.
     await storeAfterBundleUpload(sender, change.bundles, async () => {});
     return followUnfinished(apply);
   }

@@ -69,7 +69,7 @@ interface OptionValues {
   readonly after: readonly string[];
 }
 
-/** Extracts the old and new tree of each destination from the changed options of a unit. */
+/** Extracts the old and new bundle of each destination from the changed options of a unit. */
 export function changedBundlePairs(options: readonly OptionValues[]): BundleDigestPair[] {
   const lines = options.filter(({ section }) => section === xFilesSectionName);
   const olds = byPlace(lines.flatMap(({ before }) => before));

@@ -26,7 +26,9 @@ interface PlanStyle {
 interface Style extends PlanStyle {
   /** Whether long lists and values are shown in full. Units with equal changes may still merge. */
   readonly isWhole: boolean;
-  /** The tree changes not yet printed, by `treePairKey`. Repeated ones are shown as "as above". */
+  /**
+   * The bundle changes not yet printed, by `bundlePairKey`. Repeated ones are shown as "as above".
+   */
   readonly unshownBundles: Map<string, BundleChange>;
 }
 

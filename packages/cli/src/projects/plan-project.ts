@@ -22,7 +22,7 @@ export interface DesiredProject {
   readonly project: string;
   readonly request: ProjectApplyRequest;
   readonly locator: SourceLineMapper;
-  /** The trees that the request's unit files refer to. Absent if there are none. */
+  /** The bundles that the request's unit files refer to. Absent if there are none. */
   readonly bundles?: LocalBundles;
 }
 

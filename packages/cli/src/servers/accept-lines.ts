@@ -87,7 +87,7 @@ function tableOf(
   return [...formatTable(['UNIT', 'MACHINE', heading], rows, false), ...folded];
 }
 
-/** Returns notes on the cordons, rollouts and rolling changes that resume after the hold. */
+/** Returns notes on the cordons, rollouts and rolling updates that resume after the hold. */
 export function resumingWorkNotes(body: RestoreStatusBody): string[] {
   const { cordoned, rollouts, rolling = [], undone = [] } = body;
   return [

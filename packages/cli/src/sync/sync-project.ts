@@ -146,7 +146,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     lastRead.save(content);
     drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
     const isDue = !isKnown(content) || needsApply(drift, options);
-    // Re-upload trees that the cluster has lost, even if there is nothing to apply.
+    // Re-upload bundles that the cluster has lost, even if there is nothing to apply.
     if (!isDue) await storeAfterBundleUpload(senderOf(sync), change.bundles, async () => {});
     await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
   } catch (error) {

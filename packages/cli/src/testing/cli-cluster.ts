@@ -50,7 +50,7 @@ export interface Ended {
  */
 export class CliCluster {
   readonly cluster = new PlacedCluster();
-  /** After `keepers.pick(m1)`, the cluster takes uploads. */
+  /** After `bundleReplicas.pick(m1)`, the cluster takes uploads. */
   readonly bundleReplicas = new TestBundleReplicas(this.cluster);
   readonly kept = new KeptCopies(this.cluster);
   readonly runner = new ProcessRunner();

@@ -37,7 +37,7 @@ export async function readSource(
   return read.bundle;
 }
 
-/** Lists a tree like `ls -F`, without its top. */
+/** Lists a bundle like `ls -F`, without its top. */
 export function namesIn({ manifest }: { readonly manifest: Manifest }): string[] {
   return manifest.entries.slice(1).map((entry) => {
     if (entry.type === 'link') return `${entry.path} -> ${entry.target}`;

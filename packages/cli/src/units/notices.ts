@@ -28,7 +28,7 @@ export function printManualChangeNotice(
   }
 }
 
-/** Prints how a failed rolling change affects the units that were just written. */
+/** Prints how a failed rolling update affects the units that were just written. */
 export function printFailedChangeNotice(
   { terminal }: Pick<CommandContext, 'terminal'>,
   results: readonly UnitWriteResultBody[],
@@ -57,7 +57,7 @@ export function printFailedChangeNotice(
   }
 }
 
-/** Notes which units fall back to their last good file because of a move or drain. */
+/** Notes which units fall back to their last healthy version because of a move or drain. */
 export function printLastHealthyVersionNotice(
   terminal: CommandContext['terminal'],
   { getGoodFile = [] }: { readonly getGoodFile?: readonly string[] },
@@ -69,7 +69,7 @@ export function printLastHealthyVersionNotice(
   }
 }
 
-/** Explains that stopping the failed instance resumes its rolling change, and how to go back. */
+/** Explains that stopping the failed instance resumes its rolling update, and how to go back. */
 export function stopResumesChangeWarning({ name, unit, next, project }: FailedChangeBody): string {
   const back =
     project === undefined
@@ -97,7 +97,7 @@ export function printUnitWarnings(
 
 /**
  * Names the machines on which these units leave data when they are destroyed.
- * @param homes - the machines of sticky units, or null if they could not be read
+ * @param pins - the machines of sticky units, or null if they could not be read
  */
 export function printLeftoverDataNotice(
   { terminal }: Pick<CommandContext, 'terminal'>,

@@ -87,7 +87,7 @@ export async function submitUnits(
   };
 }
 
-/** Uploads the trees that the requests refer to, and then writes the units. */
+/** Uploads the bundles that the requests refer to, and then writes the units. */
 async function writeUnits(
   { terminal, connect }: CommandContext,
   { output = 'text' }: UnitSubmission,
@@ -96,7 +96,7 @@ async function writeUnits(
 ): ReturnType<ApiClient['writeUnits']> {
   const client = connect();
   if (read.size === 0) return client.writeUnits(requests);
-  // Upload only trees still in use, because fleetctl drops files that differ from stored ones.
+  // Upload only bundles still in use, because fleetctl drops files that differ from stored ones.
   const named = new Set(requests.flatMap(({ file = '' }) => bundlesNamedIn(file)));
   const bundles = new Map([...read].filter(([digest]) => named.has(digest)));
   // Do a dry run first, so that invalid units are rejected before their files are uploaded.

@@ -17,7 +17,7 @@ interface UnitWaitPlan {
    * The units that already had the requested state. Those that have finished running get a note.
    */
   readonly unchanged?: ReadonlySet<string>;
-  /** Whether the units are part of a rolling change. It is passed on in the `WaitRequest`. */
+  /** Whether the units are part of a rolling update. It is passed on in the `WaitRequest`. */
   readonly rolling?: boolean;
   readonly afterRevision: number;
   /** The timeout in ms, or null to wait forever. */

@@ -68,7 +68,7 @@ export interface KeptUnitRelocation {
   readonly machine: string;
   /** The machines that lose their assignment. */
   readonly from: readonly string[];
-  /** The unit's home has to be set to `machine`, because it differs or is not in the backup. */
+  /** The unit's pin has to be set to `machine`, because it differs or is not in the backup. */
   readonly setsPin: boolean;
 }
 
@@ -84,7 +84,7 @@ interface RestoreAcceptancePreview {
   readonly rollouts: readonly string[];
   /** The projects that were undone or destroyed during the hold, sorted. */
   readonly undone: readonly string[];
-  /** Units that have an older file, and whose rolling change goes on and restarts them. Sorted. */
+  /** Units that have an older file, and whose rolling update goes on and restarts them. Sorted. */
   readonly rolling: readonly string[];
 }
 
@@ -264,8 +264,8 @@ function keptOutcome(
 }
 
 /**
- * Returns the note that gives a sticky unit another home than the backup has. Null if there is
- * none, or a kept copy decides. A note never takes a unit from a home that runs it.
+ * Returns the note that gives a sticky unit another pin than the backup has. Null if there is
+ * none, or a kept copy decides. A note never takes a unit from a pinned machine that runs it.
  */
 function decidingPinNote(snapshot: ClusterSnapshot, unit: string): PinNote | null {
   const note = newerPinNotes(snapshot).get(unit);
@@ -279,7 +279,7 @@ function decidingPinNote(snapshot: ClusterSnapshot, unit: string): PinNote | nul
   return onPinnedMachine === undefined || isDown(onPinnedMachine) ? note : null;
 }
 
-/** Returns the copy that was launched last, unless a home from after the restore is elsewhere. */
+/** Returns the copy that was launched last, unless a pin from after the restore is elsewhere. */
 function decidingKeptCopy(snapshot: ClusterSnapshot, unit: string): KeptCopy | null {
   const [last, pin] = [lastLaunchedKeptCopy(snapshot, unit), snapshot.pins.get(unit)];
   const isDecided = (pin?.modRevision ?? 0) > (snapshot.restore?.firstRevision ?? Infinity);

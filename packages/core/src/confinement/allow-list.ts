@@ -190,7 +190,7 @@ function isPlainRelativePath(path: string): boolean {
 const environmentFile: Rule = (value, context) => {
   const path = value.replace(/^-/, '');
   if (expandConfinedPath(path, context) === '/run/muster/machine.env') return null;
-  // A relative path is a source of its own. The root of a tree is never a link.
+  // A relative path is a source of its own. The root of a bundle is never a link.
   if (isOwnCredentialPath(path, context) || isPlainRelativePath(path)) return null;
   return [
     'confined-credential',

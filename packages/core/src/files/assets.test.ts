@@ -2,7 +2,7 @@ import { mergeEarlierAssets } from './assets.ts';
 import { makeManifest } from './manifest.ts';
 import type { Manifest, ManifestEntry } from './manifest.ts';
 
-/** `a/` is a folder, `a>b` a link, and `a` a file whose size tells the trees apart. */
+/** `a/` is a folder, `a>b` a link, and `a` a file whose size tells the bundles apart. */
 function bundle(size: number, names: string): Manifest {
   const entries = ['/', ...names.split(' ')].map((name): ManifestEntry => {
     const [path = '', target] = name.split('>');
@@ -25,13 +25,13 @@ test('own files win, then newer ones, and nothing outside the folder is kept', (
   expect(filesOf(merged)).toEqual(['s/a@3', 's/b@2', 's/c/d@1']);
 });
 
-test('nothing is put below an own file or link, and no link may leave the tree', () => {
+test('nothing is put below an own file or link, and no link may leave the bundle', () => {
   const own = bundle(2, 'a b>/etc');
   const manifest = bundle(1, 's/ s/a/ s/a/x s/b/ s/b/x s/up>../x');
   expect(mergeEarlierAssets(own, [{ manifest, from: 's', to: '' }])).toBe(own);
 });
 
-test('the folder may be a link, or the top of a tree', () => {
+test('the folder may be a link, or the top of a bundle', () => {
   const earlier = [{ manifest: bundle(1, 'old'), from: '', to: 's' }];
   const merged = mergeEarlierAssets(bundle(2, 'real/ real/new s>real'), earlier);
   expect(filesOf(merged)).toEqual(['real/new@2', 'real/old@1']);

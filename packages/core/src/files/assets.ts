@@ -12,7 +12,7 @@ export function assetPathsOf(file: UnitFile): string[] {
   return optionValues(file, 'X-Fleet', 'Assets').map((path) => path.replace(/^"(.*)"$/, '$1'));
 }
 
-/** Finds a path of `Assets=` in a unit's trees. Null if it lies in no destination of `Files=`. */
+/** Finds a path of `Assets=` in a unit's bundles. Null if it lies in no destination of `Files=`. */
 export function locateAssetPath(file: UnitFile, path: string): BundlePath | null {
   const found = mountLayoutOf(file, pathExpander(null)).locate(path);
   if (found === null || hasSpecifier(found.inside)) return null;
@@ -22,16 +22,16 @@ export function locateAssetPath(file: UnitFile, path: string): BundlePath | null
 /** The files of one asset folder in an earlier version. */
 interface EarlierAssets {
   readonly manifest: Manifest;
-  /** The folder in the earlier tree. */
+  /** The folder in the earlier bundle. */
   readonly from: string;
-  /** The folder in the new tree. */
+  /** The folder in the new bundle. */
   readonly to: string;
 }
 
 /**
- * Adds the assets of earlier versions to a tree. An entry of the tree wins over all others, and one
- * of an earlier item of the list over later ones.
- * @throws {InvalidInputError} if the result exceeds the limits of a tree
+ * Adds the assets of earlier versions to a bundle. An entry of the bundle wins over all others, and
+ * one of an earlier item of the list over later ones.
+ * @throws {InvalidInputError} if the result exceeds the limits of a bundle
  */
 export function mergeEarlierAssets(own: Manifest, earlier: readonly EarlierAssets[]): Manifest {
   const entries = new Map(indexEntriesByPath(own.entries));

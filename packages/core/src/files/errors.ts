@@ -1,6 +1,6 @@
 import { MusterError } from '../runtime/errors.ts';
 
-/** The tree could not be fetched from any machine. */
+/** The bundle could not be fetched from any machine. */
 export class FilesUnavailableError extends MusterError {
   readonly code = 'files-unavailable';
   override readonly retry = 'transient';
@@ -15,7 +15,7 @@ export class FilesNoSpaceError extends MusterError {
 /** A stream or a stored file has other bytes than its manifest says. */
 export class FilesMismatchError extends MusterError {
   readonly code = 'files-mismatch';
-  /** The file's path inside the tree. Null if the stream as a whole is broken. */
+  /** The file's path inside the bundle. Null if the stream as a whole is broken. */
   readonly path: string | null;
 
   constructor(path: string | null, message: string, options?: ErrorOptions) {

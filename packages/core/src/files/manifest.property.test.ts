@@ -55,7 +55,7 @@ test('a manifest is read as it was made, in whatever order its entries came', ()
   fc.assert(property);
 });
 
-test('a mutated manifest is refused, or is the only form of a tree that stays inside', () => {
+test('a mutated manifest is refused, or is the only form of a bundle that stays inside', () => {
   const pieces = [
     '',
     '/',

@@ -7,7 +7,7 @@ export const bundleLimits = {
   entries: 200_000,
   bytes: 16 * 1024 ** 3,
   manifestBytes: 64 * 1024 ** 2,
-  /** Linux allows 4,095 bytes in a path. This leaves room for the prefix of the tree store. */
+  /** Linux allows 4,095 bytes in a path. This leaves room for the prefix of the bundle store. */
   pathBytes: 3_072,
   nameBytes: 255,
 } as const;
@@ -21,13 +21,13 @@ export interface FileEntry {
   readonly isExecutable: boolean;
 }
 
-/** `path` is relative to the top of the tree, whose own entry has the path ''. */
+/** `path` is relative to the top of the bundle, whose own entry has the path ''. */
 export type ManifestEntry =
   | FileEntry
   | { readonly type: 'folder'; readonly path: string }
   | { readonly type: 'link'; readonly path: string; readonly target: string };
 
-/** The validated listing of a tree. Only `makeManifest` and `parseManifest` create one. */
+/** The validated listing of a bundle. Only `makeManifest` and `parseManifest` create one. */
 export interface Manifest extends BundleSize {
   readonly digest: Digest;
   /** The entries, sorted bytewise by path. The first is the root folder, or the only file. */
@@ -47,8 +47,8 @@ export function isDigest(text: string): boolean {
 }
 
 /**
- * Sorts and validates the entries of a tree, and builds its manifest.
- * @throws {InvalidInputError} with a sentence that names the path inside the tree
+ * Sorts and validates the entries of a bundle, and builds its manifest.
+ * @throws {InvalidInputError} with a sentence that names the path inside the bundle
  */
 export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
   const sorted = entries.toSorted((a, b) => comparePaths(a.path, b.path));
@@ -57,7 +57,7 @@ export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
 }
 
 /**
- * Parses an untrusted manifest, and checks that no path leaves the tree or passes through a link.
+ * Parses an untrusted manifest, and checks that no path leaves the bundle or passes through a link.
  * @param encoded - becomes a part of the result, and must not be changed afterwards
  * @param digest - the expected digest
  * @throws {InvalidInputError}
@@ -86,7 +86,7 @@ function lineOf(entry: ManifestEntry): string {
   return `["${entry.isExecutable ? 'x' : 'f'}",${path},${entry.size},"${entry.sha256}"]\n`;
 }
 
-/** Parses the entries. Each tree must have exactly one encoding, so non-canonical lines fail. */
+/** Parses the entries. Each bundle must have exactly one encoding, so non-canonical lines fail. */
 function entriesIn(encoded: Uint8Array): ManifestEntry[] {
   const text = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length).toString();
   if (!text.startsWith(heading)) refuse('it is not a manifest of a known version');
@@ -182,7 +182,7 @@ function contentProblem(entry: ManifestEntry): string | null {
 }
 
 /**
- * Whether a relative symlink points outside of its tree, and so would mean something else at the
+ * Whether a relative symlink points outside of its bundle, and so would mean something else at the
  * destination. This is not a security check, since muster never follows links.
  */
 export function symlinkLeavesBundle(path: string, target: string): boolean {

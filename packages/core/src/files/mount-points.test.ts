@@ -48,7 +48,7 @@ test.each([
   ],
   ['[Container]\nVolume=/var/lib/a/sub:/x:ro\nMount=type=tmpfs,dst=/x/t', 'sub/', 'sub/t/'],
   ['[Container]\nTmpfs=/var/lib/a/t\nTmpfs=', '', ''],
-])('with %j, a tree of %j gets %j', (lines, paths, expected) => {
+])('with %j, a bundle of %j gets %j', (lines, paths, expected) => {
   expect(added(top + lines, paths)).toBe(expected);
 });
 

@@ -8,7 +8,7 @@ import { hasSpecifier, joinPaths, pathBelow, pathExpander } from './paths.ts';
 import { fileSourceName, readFileSources } from './sources.ts';
 import type { FileSource } from './sources.ts';
 
-/** The entries of one tree, by their paths. */
+/** The entries of one bundle, by their paths. */
 export type BundleEntriesByPath = ReadonlyMap<string, ManifestEntry>;
 
 type Kind = 'file' | 'folder';
@@ -21,7 +21,7 @@ const emptySha256 = createHash('sha256').digest('hex');
 
 /**
  * Returns the folders, empty files and links to add to a source's manifest as mount points, which
- * systemd or podman would otherwise create inside the tree store. For an invalid unit file, it
+ * systemd or podman would otherwise create inside the bundle store. For an invalid unit file, it
  * returns those that can be determined.
  * @param entriesOf - lists a source of this file, with or without such entries. It is called only
  *   if something is mounted inside the source.
@@ -45,7 +45,7 @@ export function indexEntriesByPath(entries: readonly ManifestEntry[]): BundleEnt
   return new Map(entries.map((entry) => [entry.path, entry]));
 }
 
-/** Like `mountPointsToAdd`, for the tree of the source named `place` in a layout. */
+/** Like `mountPointsToAdd`, for the bundle of the source named `place` in a layout. */
 export function missingMountPoints(
   layout: MountLayout,
   place: string,
@@ -81,7 +81,7 @@ export function missingMountPoints(
 /**
  * Resolves the path `rest` below the folder `from`, following symlinks. Missing parts are kept.
  * @param isRoot - `from` is the unit's `/`, so that absolute links begin there
- * @returns the path inside the tree, or null if it leaves `from` or the links form a loop
+ * @returns the path inside the bundle, or null if it leaves `from` or the links form a loop
  */
 export function resolvePathInBundle(
   entries: BundleEntriesByPath,
@@ -109,7 +109,7 @@ export function resolvePathInBundle(
   return joinPaths(top, ...done);
 }
 
-/** Returns whether a tree path is a file or a folder. Null if it is missing or links outside. */
+/** Returns whether a bundle path is a file or a folder. Null if it is missing or links outside. */
 export function entryKindInBundle(
   entries: BundleEntriesByPath,
   { inside }: Pick<BundlePath, 'inside'>,

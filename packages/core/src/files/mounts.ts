@@ -8,11 +8,11 @@ import { pathBelow } from './paths.ts';
 import type { ExpandPath } from './paths.ts';
 import { fileSourceName, readFileSources } from './sources.ts';
 
-/** A path inside the tree of one `Files=` source. */
+/** A path inside the bundle of one `Files=` source. */
 export interface BundlePath {
   /** The name of the source, as returned by `fileSourceName`. */
   readonly place: string;
-  /** The path relative to the root of the tree, or '' for the root itself. */
+  /** The path relative to the root of the bundle, or '' for the root itself. */
   readonly inside: string;
 }
 
@@ -27,20 +27,20 @@ export interface UnitMount {
    * `link` means that systemd creates a symlink instead of a mount.
    */
   readonly what: BundlePath | 'folder' | 'file' | 'directory' | 'link';
-  /** The expanded source of a bind mount, else ''. With a source, `what` is a tree or a guess. */
+  /** The expanded source of a bind mount, else ''. With a source, `what` is a bundle or a guess. */
   readonly from?: string;
   /** Only for a line `Files=`: the destination as it is written. */
   readonly destination?: string;
 }
 
-/** Where a unit file mounts its trees and other paths. It is the same for all architectures. */
+/** Where a unit file mounts its bundles and other paths. It is the same for all architectures. */
 export interface MountLayout {
   readonly mounts: readonly UnitMount[];
-  /** The host paths that lead into trees. */
+  /** The host paths that lead into bundles. */
   readonly paths: readonly (HostResolvedPath & BundlePath)[];
   /** The entry of `paths` that is the unit's `RootDirectory=` or `RootImage=`, if any. */
   readonly root: (HostResolvedPath & BundlePath) | null;
-  /** Finds the tree that contains an absolute path, as the unit sees it. */
+  /** Finds the bundle that contains an absolute path, as the unit sees it. */
   readonly locate: (path: string) => BundlePath | null;
   readonly expand: ExpandPath;
 }
@@ -78,7 +78,7 @@ export function mountLayoutOf(file: UnitFile, expand: ExpandPath): MountLayout {
   }
   const root = paths.find(({ option }) => option.startsWith('Root')) ?? null;
   const mounts = [
-    // The tree that provides the root directory is not mounted inside that root again.
+    // The bundle that provides the root directory is not mounted inside that root again.
     ...destinations.filter(({ destination }) => destination !== root?.place),
     ...serviceMounts(file, expand),
   ];

@@ -1,7 +1,7 @@
 import { InvalidInputError } from '../runtime/errors.ts';
 import type { FileEntry, Manifest } from './manifest.ts';
 
-/** A subset of a tree's files, as a bitmap with one bit per manifest entry, lowest bit first. */
+/** A subset of a bundle's files, as a bitmap with one bit per manifest entry, lowest bit first. */
 export type FileSelection = Uint8Array;
 
 /** Builds a selection. `isWanted` is called for each file, in the order of the manifest. */

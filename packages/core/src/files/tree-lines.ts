@@ -9,14 +9,14 @@ import type { FileSource } from './sources.ts';
  */
 export const xFilesSectionName = 'X-Files';
 
-/** Whether a normalised unit file may name trees. This quick test avoids parsing it. */
+/** Whether a normalised unit file may name bundles. This quick test avoids parsing it. */
 export function mayHaveBundles(text: string): boolean {
   return text.includes(`[${xFilesSectionName}]\n`);
 }
 
 /**
- * With `Assets=`, the line of a source names a tree that also has files of earlier versions. A second
- * line, whose place has this prefix, then names the tree that musterctl has sent.
+ * With `Assets=`, the line of a source names a bundle that also has files of earlier versions. A
+ * second line, whose place has this prefix, then names the bundle that musterctl has sent.
  */
 export const ownBundlePrefix = 'own:';
 
@@ -62,7 +62,9 @@ function isOwnBundleLine(option: UnitOption): boolean {
   );
 }
 
-/** Gives the sources of a file other trees, in their order, and records the trees that they had. */
+/**
+ * Gives the sources of a file other bundles, in their order, and records the bundles that they had.
+ */
 export function withMergedBundles(file: UnitFile, digests: readonly Digest[]): UnitFile {
   const lines = file.options.filter(isBundleOption);
   return {
@@ -77,7 +79,7 @@ export function withMergedBundles(file: UnitFile, digests: readonly Digest[]): U
   };
 }
 
-/** Reverses `withMergedTrees`, so that the file names the trees that musterctl has sent. */
+/** Reverses `withMergedBundles`, so that the file names the bundles that musterctl has sent. */
 export function withOwnBundles({ options }: UnitFile): UnitFile {
   return {
     options: options.flatMap((option, i) => {
@@ -102,7 +104,9 @@ export function recordedBundleDigest(file: UnitFile, source: FileSource): Digest
   return null;
 }
 
-/** Returns the trees that a normalised text names for any architecture, which must be retained. */
+/**
+ * Returns the bundles that a normalised text names for any architecture, which must be retained.
+ */
 export function bundlesNamedIn(text: string): Digest[] {
   if (!mayHaveBundles(text)) return [];
   return [...new Set(text.match(/(?<=^Tree=sha256:)[0-9a-f]{64}/gm))];

@@ -8,11 +8,11 @@ import { isServiceOptionOn } from './mounts.ts';
 import type { MountLayout, BundlePath } from './mounts.ts';
 import { joinPaths } from './paths.ts';
 
-/** A container image inside a tree. podman cannot look it up by path, so it is given a name. */
+/** A container image inside a bundle. podman cannot look it up by path, so it is given a name. */
 export interface ImageInBundle {
   /** `oci:PATH` or `oci-archive:PATH`, perhaps with a reference. */
   readonly source: string;
-  /** The name for podman, whose tag begins with the digest of the tree. */
+  /** The name for podman, whose tag begins with the digest of the bundle. */
   readonly name: string;
 }
 
@@ -21,16 +21,18 @@ export const bundleImageRepository = 'localhost/muster-files';
 /** The machine-specific values that are needed to mount `Files=` into a unit. */
 export interface BundleMountSettings {
   readonly unit: string;
-  /** Returns the digest of a source's tree, and the tree's path in the local store. */
+  /** Returns the digest of a source's bundle, and the bundle's path in the local store. */
   readonly bundleAt: (place: string) => { readonly digest: Digest; readonly path: string };
   readonly isUserManager: boolean;
-  /** The tree store is on a file system that is mounted `noexec`. */
+  /** The bundle store is on a file system that is mounted `noexec`. */
   readonly isNoexec: boolean;
   /** The host file to mount as `/etc/hosts` in a unit that has its own root directory. */
   readonly hostsFile: string;
 }
 
-/** Rewrites a stored unit file so that systemd or podman mounts its trees from the local store. */
+/**
+ * Rewrites a stored unit file so that systemd or podman mounts its bundles from the local store.
+ */
 export function addBundleMounts(
   file: UnitFile,
   layout: MountLayout,
@@ -81,7 +83,7 @@ function storedImage(
   { bundleAt }: BundleMountSettings,
 ): ImageInBundle {
   const { digest, path } = bundleAt(place);
-  // One tree can contain several images, so the tag also identifies the image within the tree.
+  // One bundle can contain several images, so the tag also identifies the image within the bundle.
   const part = createHash('sha256').update(`${inside} ${reference}`).digest('hex').slice(0, 12);
   return {
     source: transport + joinPaths(path, inside.replaceAll('%%', '%')) + reference,
@@ -146,7 +148,7 @@ function rootLines(
   return lines;
 }
 
-/** Whether the unit's root directory is a tree, and it does not mount its own `/etc/hosts`. */
+/** Whether the unit's root directory is a bundle, and it does not mount its own `/etc/hosts`. */
 export function needsHostsFile({ root, mounts }: MountLayout): boolean {
   return (
     root !== null && mounts.some(({ line, target }) => line === null && target === '/etc/hosts')

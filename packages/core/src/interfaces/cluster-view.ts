@@ -49,28 +49,28 @@ export interface ClusterSnapshot {
   readonly assignments: ByUnitAndMachine<Assignment>;
   readonly states: ByUnitAndMachine<UnitState>;
   readonly addresses: ByUnitAndMachine<Address>;
-  /** By unit, including destroyed units. A home that cannot be parsed is only in `corrupt`. */
+  /** By unit, including destroyed units. A pin that cannot be parsed is only in `corrupt`. */
   readonly pins: ReadonlyMap<string, StickyPin>;
   /** The runs of `Once=yes` jobs by unit, including destroyed units. */
   readonly runs: ReadonlyMap<string, JobRuns>;
   readonly timers: ReadonlyMap<string, TimerRecord>;
-  /** The rolling changes, by template, or by unit name for a unit that is not an instance. */
+  /** The rolling updates, by template, or by unit name for a unit that is not an instance. */
   readonly changes: ReadonlyMap<string, RollingUpdate>;
   readonly credentials: ReadonlyMap<string, Credential>;
   /** The routed hosts, by host name. */
   readonly routes: ReadonlyMap<string, RouteHost>;
-  /** The proxy reports, by the id of the entry machine. */
+  /** The proxy reports, by the id of the ingress machine. */
   readonly proxies: ReadonlyMap<string, ProxyReport>;
   /** Null if the cluster has no account at a CA. */
   readonly acme: AcmeAccount | null;
   /** Null if notifications are off. */
   readonly notify: NotifySettings | null;
-  /** The delivery state of alerts. Null if no cause has begun since alerts were turned on. */
+  /** The delivery state of alerts. Null if no problem has begun since alerts were turned on. */
   readonly notified: AlertState | null;
   readonly bundles: ReadonlyMap<Digest, Bundle>;
-  /** The trees that each machine has on disk, by machine id and then by digest. */
+  /** The bundles that each machine has on disk, by machine id and then by digest. */
   readonly bundleCopies: ReadonlyMap<string, ReadonlyMap<Digest, BundleCopyRecord>>;
-  /** Null if no leader has chosen keepers yet. */
+  /** Null if no leader has chosen bundle replicas yet. */
   readonly bundleReplicas: BundleReplicas | null;
   /** Null if muster has never restored this cluster. */
   readonly restore: Restore | null;
@@ -147,13 +147,13 @@ export type ChangeTracker = (snapshot: ClusterSnapshot) => ChangedRecords | null
 export interface ChangedRecords {
   /** If true, any record may have changed, and the other fields are meaningless. */
   readonly isAll: boolean;
-  /** Names of units whose `Unit`, `Placement`, `StickyHome` or `JobRuns` may have changed. */
+  /** Names of units whose `Unit`, `Placement`, `StickyPin` or `JobRuns` may have changed. */
   readonly units: ReadonlySet<string>;
   /** Ids of machines whose `Machine`, `OperatorMetadata` or `Maintenance` may have changed. */
   readonly machines: ReadonlySet<string>;
   /** Names of units of which an `Address` may have changed. */
   readonly addresses: ReadonlySet<string>;
-  /** Names of templates and units whose `RollingChange` may have changed. */
+  /** Names of templates and units whose `RollingUpdate` may have changed. */
   readonly changes: ReadonlySet<string>;
   /** Names of credentials that may have changed. */
   readonly credentials: ReadonlySet<string>;

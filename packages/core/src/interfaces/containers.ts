@@ -2,12 +2,12 @@ import type { ImageInBundle } from '../files/tree-mounts.ts';
 import type { Digest } from '../model/tree.ts';
 import type { RunningContainer } from '../model/unit-state.ts';
 
-/** The text of a Quadlet unit, with its `Files=` paths pointing into the local tree store. */
+/** The text of a Quadlet unit, with its `Files=` paths pointing into the local bundle store. */
 export interface QuadletSource {
   readonly unit: string;
   readonly hash: string;
   readonly text: string;
-  /** The image in the unit's own files, if any. It stays while `isKept` holds for its tree. */
+  /** The image in the unit's own files, if any. It stays while `isKept` holds for its bundle. */
   readonly storedImage?:
     (ImageInBundle & { readonly isKept: (bundle: Digest) => Promise<boolean> }) | null;
 }

@@ -106,14 +106,14 @@ export interface PlacementSideEffect {
 }
 
 /**
- * The strategies for restarting a unit in a rolling change:
+ * The strategies for restarting a unit in a rolling update:
  * - `successor-first`: the old copy runs until the new one is up on another machine.
  * - `in-place`: the unit is down while it is restarted.
  * - `blue-green`: a surge copy serves while the unit is restarted, however many instances are up.
  */
 export const rollingRestartOrders = ['successor-first', 'in-place', 'blue-green'] as const;
 
-/** How a rolling change restarts a unit with a health check while no other instance is up. */
+/** How a rolling update restarts a unit with a health check while no other instance is up. */
 export interface LoneInstanceRestart {
   readonly order: (typeof rollingRestartOrders)[number];
   /** A human-readable explanation, which refers to the unit as "it". */
@@ -163,7 +163,7 @@ export interface UnitDrainOutcome {
   readonly takenOverBy?: string;
 }
 
-/** A unit that waits for its turn in a rolling change. */
+/** A unit that waits for its turn in a rolling update. */
 interface WaitingUnit {
   /** What the unit waits for. Units that wait for the same thing have the same text. */
   readonly reason: string;
@@ -197,13 +197,13 @@ export interface PlacementExplainer {
       readonly destroyed: readonly string[];
       /** Units that would be destroyed only after `units` have been placed. */
       readonly destroyedLater?: readonly string[];
-      /** The homes that the change would also write. A null value removes a home. */
+      /** The pins that the change would also write. A null value removes a pin. */
       readonly pins?: ReadonlyMap<string, StickyPinFields | null>;
-      /** The names in `units` whose new file would come as a rolling change. */
+      /** The names in `units` whose new file would come as a rolling update. */
       readonly rolling?: readonly string[];
     },
   ): PlacementPreview;
-  /** Returns why each unit waits for its turn in a rolling change, omitting units that do not. */
+  /** Returns why each unit waits for its turn in a rolling update, omitting units that do not. */
   turns(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, string>;
   /** Like `turns`, and says whether the waiting will end by itself. */
   waiting(snapshot: ClusterSnapshot, units: readonly string[]): ReadonlyMap<string, WaitingUnit>;

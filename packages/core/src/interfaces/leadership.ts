@@ -46,13 +46,13 @@ export interface PlacementChange {
    */
   readonly lastCordon?: Revision;
   /**
-   * The record of the unit's rolling change must still have this mod revision. A write that arrives
+   * The record of the unit's rolling update must still have this mod revision. A write that arrives
    * late could otherwise give one more copy a file that has failed meanwhile.
    */
   readonly whileChange?: { readonly name: string; readonly modRevision: Revision };
   /** The expected mod revision of `home/<unit>`, or 0 if the record must not exist. */
   readonly pinRevision?: Revision;
-  /** The new home, or null to remove it. The write compares `homeRevision`, which defaults to 0. */
+  /** The new pin, or null to remove it. The write compares `pinRevision`, which defaults to 0. */
   readonly pin?: StickyPinFields | null;
   /** The new `runs/<unit>`. Its `modRevision` is the expected one, or 0 for a new record. */
   readonly runs?: JobRuns;
@@ -134,7 +134,7 @@ export interface Leadership {
   ): Promise<CommitResult>;
   /** Replaces the list of moves. An empty list removes the record. */
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<CommitResult>;
-  /** Writes the list of keepers. `expect` is as in `writeBrake`. */
+  /** Writes the list of bundle replicas. `expect` is as in `writeBrake`. */
   writeBundleReplicas(machines: readonly string[], expect: Revision): Promise<CommitResult>;
   /**
    * Writes the record if its mod revision is unchanged, and that of `notify` equals `settings`.

@@ -173,9 +173,9 @@ export interface InvocationNote {
     | {
         readonly invocationId: string;
         readonly since: number;
-        /** The `TreeMountHost.identityOf` of each tree path, when the run mounted it. */
+        /** The `BundleMountHost.identityOf` of each bundle path, when the run mounted it. */
         readonly mounted?: Readonly<Record<string, string>>;
-        /** The `TreeMountHost.identityOf` of each of the run's mount points on the host. */
+        /** The `BundleMountHost.identityOf` of each of the run's mount points on the host. */
         readonly destinations?: Readonly<Record<string, string>>;
       }
     | undefined;

@@ -11,23 +11,23 @@ export interface BundleContentStream {
 
 export interface AddBundleOptions {
   readonly signal: AbortSignal;
-  /** Reports how many bytes of the tree are on disk, including files that were there before. */
+  /** Reports how many bytes of the bundle are on disk, including files that were there before. */
   readonly progress?: (bytes: number) => void;
 }
 
-/** The trees on one machine's disk. It knows nothing of the cluster, and decides nothing. */
+/** The bundles on one machine's disk. It knows nothing of the cluster, and decides nothing. */
 export interface BundleStore {
-  /** Lists the complete trees, or throws if it cannot. The first call cleans up after a crash. */
+  /** Lists the complete bundles, or throws if it cannot. The first call cleans up after a crash. */
   list(): Promise<readonly Digest[]>;
   /** Calls back when the result of `list` changes. */
   onChange(listener: () => void): Unsubscribe;
-  /** Returns the manifest of a tree, or null if the store does not have the tree. */
+  /** Returns the manifest of a bundle, or null if the store does not have the bundle. */
   manifest(digest: Digest): Promise<Manifest | null>;
   /** Returns the files that the store lacks, listing identical files once. It writes nothing. */
   missing(manifest: Manifest): Promise<FileSelection>;
   /**
-   * Adds a tree, and resolves when it is complete and synced to disk. Complete files survive a
-   * failure, so that a retry transfers less. An existing tree is left unchanged.
+   * Adds a bundle, and resolves when it is complete and synced to disk. Complete files survive a
+   * failure, so that a retry transfers less. An existing bundle is left unchanged.
    * @param open - is called at most once, and only if files are missing; it may send extra files
    * @throws {FilesNoSpaceError}
    * @throws {FilesMismatchError} also if the stream lacks a file that is missing
@@ -38,33 +38,33 @@ export interface BundleStore {
     options: AddBundleOptions,
   ): Promise<void>;
   /**
-   * Returns the chunks of a `TreeContentStream`, and hashes what it reads. After a mismatch, all trees
-   * with that file count as damaged.
+   * Returns the chunks of a `BundleContentStream`, and hashes what it reads. After a mismatch, all
+   * bundles with that file count as damaged.
    * @throws {NotFoundError}
    * @throws {FilesMismatchError}
    */
   send(digest: Digest, selection: FileSelection): AsyncIterable<Uint8Array>;
   /**
-   * Reads every file of a tree, as `send` does. A damaged tree is left out of `list`, but stays at
-   * its path for the units that use it. `add` repairs it in place, and so does
+   * Reads every file of a bundle, as `send` does. A damaged bundle is left out of `list`, but stays
+   * at its path for the units that use it. `add` repairs it in place, and so does
    * this call if the store has all its files after all.
    */
   verify(digest: Digest, signal: AbortSignal): Promise<void>;
   /**
-   * Sets the mtime to now for the files of a tree that differ from the tree it replaces, because
-   * programs and browsers refresh their caches only for a newer file.
+   * Sets the mtime to now for the files of a bundle that differ from the bundle it replaces,
+   * because programs and browsers refresh their caches only for a newer file.
    * @param replaced - if this is null or not in the store, all files count as changed
    */
   touchChanged(digest: Digest, replaced: Digest | null): Promise<void>;
-  /** Returns the trees in which a file has been found to differ from its manifest. */
+  /** Returns the bundles in which a file has been found to differ from its manifest. */
   damaged(): Promise<readonly Digest[]>;
   /**
-   * Removes a tree, even a damaged one. No tree is added meanwhile.
+   * Removes a bundle, even a damaged one. No bundle is added meanwhile.
    * @param mayRemove - a last check, which is called once no other change is in progress
-   * @returns whether the tree is gone
+   * @returns whether the bundle is gone
    */
   remove(digest: Digest, mayRemove: () => Promise<boolean>): Promise<boolean>;
-  /** Deletes the files that have not been part of any tree for `unusedMs`. */
+  /** Deletes the files that have not been part of any bundle for `unusedMs`. */
   prune(unusedMs: number): Promise<void>;
   close(): Promise<void>;
 }
@@ -86,7 +86,7 @@ export interface BundleMountHost {
   identityOf(path: string): Promise<string | null>;
   /** Whether the path is, or would be, on a file system that is mounted `noexec`. */
   isNoexec(path: string): boolean;
-  /** Lets systemd run the programs in a tree of the store, if SELinux would forbid that. */
+  /** Lets systemd run the programs in a bundle of the store, if SELinux would forbid that. */
   allowPrograms?(bundle: string): Promise<void>;
   /** Returns the unit file as muster has written it. Null if there is none. */
   writtenText(unit: string): string | null;
@@ -94,15 +94,15 @@ export interface BundleMountHost {
   markAdapted(text: string, storedHash: string): string;
 }
 
-/** Fetches the trees that the units of this machine need. */
+/** Fetches the bundles that the units of this machine need. */
 export interface BundleProvider {
   /** This machine's CPU architecture, in systemd's spelling. */
   readonly architecture: string;
-  /** Returns where the tree's file or folder is, or will be. */
+  /** Returns where the bundle's file or folder is, or will be. */
   pathOf(digest: Digest): string;
   /**
-   * Resolves when the tree is whole on this machine's disk. If it is there already, this needs
-   * neither etcd nor another machine. Calls for the same tree share one transfer.
+   * Resolves when the bundle is whole on this machine's disk. If it is there already, this needs
+   * neither etcd nor another machine. Calls for the same bundle share one transfer.
    * @throws {FilesUnavailableError}
    * @throws {FilesNoSpaceError}
    */
@@ -112,6 +112,6 @@ export interface BundleProvider {
     signal: AbortSignal,
   ): Promise<Manifest>;
   readonly touchChanged: BundleStore['touchChanged'];
-  /** Calls back when a tree is added or removed, or an unavailable one may now be available. */
+  /** Calls back when a bundle is added or removed, or an unavailable one may now be available. */
   onChange(listener: () => void): Unsubscribe;
 }

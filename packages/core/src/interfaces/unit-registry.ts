@@ -26,7 +26,7 @@ export interface StoredUnitDetail {
   readonly file: string | null;
   /** The unit's failures, as in `Placement`, or null if there are none. */
   readonly failures: RescheduleHistory | null;
-  /** The rolling change of the unit or of its template, or null if there is none. */
+  /** The rolling update of the unit or of its template, or null if there is none. */
   readonly change: RollingUpdate | null;
   readonly assignments: readonly Assignment[];
   readonly states: readonly UnitState[];
@@ -51,8 +51,8 @@ export interface UnitWrite {
     readonly origin: Origin;
   } | null;
   /**
-   * The file names trees, and was stored in advance with their records. If it has been deleted
-   * since, as after a long pause of this process, the trees may be gone, so the write conflicts.
+   * The file names bundles, and was stored in advance with their records. If it has been deleted
+   * since, as after a long pause of this process, the bundles may be gone, so the write conflicts.
    */
   readonly needsStoredText?: true;
   /** Who destroys the unit, for the event that users see. */
@@ -69,7 +69,7 @@ export interface MachineLossWrite {
   readonly expect: Revision;
 }
 
-/** Sets or removes the home of a sticky unit, if the record still has the mod revision `expect`. */
+/** Sets or removes the pin of a sticky unit, if the record still has the mod revision `expect`. */
 export interface StickyPinWrite {
   readonly unit: string;
   /** Null removes the record. */
@@ -88,7 +88,7 @@ export interface UnitRegistry {
   units(
     names: readonly string[],
   ): Promise<ReadonlyMap<string, { readonly unit: Unit; readonly file: string | null }>>;
-  /** Reads the records of the rolling changes that concern these units, by `RollingChange.name`. */
+  /** Reads the records of the rolling updates that concern these units, by `RollingUpdate.name`. */
   changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingUpdate>>;
   /** Whether the cached cluster view, which may be stale, lacks the unit. False without a view. */
   seemsAbsent(name: string): boolean;
@@ -121,7 +121,7 @@ export interface UnitRegistry {
     group: Omit<UpdateGroup, 'name' | 'modRevision'> | null,
     expect: Revision,
   ): Promise<UnitWriteResult>;
-  /** Writes up to 60 homes in each transaction, and ends at the first one that has a conflict. */
+  /** Writes up to 60 pins in each transaction, and ends at the first one that has a conflict. */
   writePins(pins: readonly StickyPinWrite[]): Promise<UnitWriteResult>;
   writePolicy(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
   /** Writes the rebalance record, or removes it if `rebalance` is null. */

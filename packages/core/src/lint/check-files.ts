@@ -46,7 +46,7 @@ export function checkFilesOption(file: UnitFile, name: string): UnitFileFindings
 }
 
 /**
- * Finds mounts that would hide a needed path or write into the tree store. The agent repeats this
+ * Finds mounts that would hide a needed path or write into the bundle store. The agent repeats this
  * check with its real specifier values and musterd directories.
  */
 export function mountLayoutProblems(

@@ -68,7 +68,7 @@ export interface Assignment {
   readonly run?: JobRun | null;
   /** A timer's `TimerHistory.stamp` at the time of this write. Later triggers do not update it. */
   readonly stamp?: number;
-  /** The unit names trees, so the record is encoded in a way that an older musterd skips. */
+  /** The unit names bundles, so the record is encoded in a way that an older musterd skips. */
   readonly hasTrees?: true;
   /** A human-readable explanation of why the unit is on this machine. */
   readonly reason: string;
@@ -94,7 +94,7 @@ export interface Placement {
   readonly failures?: RescheduleHistory;
   /**
    * The hash of the unit file that the unit had on its last machine. Stored while the unit is
-   * unplaced, if its turn in a rolling change has not come or that change is incomplete.
+   * unplaced, if its turn in a rolling update has not come or that change is incomplete.
    */
   readonly hash?: string;
   /**

@@ -2,16 +2,18 @@ import type { Assignment } from './assignment.ts';
 import type { Revision, Unit } from './unit.ts';
 
 /**
- * The rolling change of a template's instances or of one unit, stored under `change/<name>`. The
+ * The rolling update of a template's instances or of one unit, stored under `change/<name>`. The
  * leader writes it before the first turn, and removes it when the change is complete. Newer changes
- * reuse the record, so the last good files survive a series of bad ones. If a failure keeps the
- * record alive while other instances complete a change, their good files are updated. The API only
- * removes failures, for `rollout retry`.
+ * reuse the record, so the last healthy versions survive a series of bad ones. If a failure keeps
+ * the record alive while other instances complete a change, their last healthy versions are
+ * updated. The API only removes failures, for `rollout retry`.
  */
 export interface RollingUpdate {
   /** The name of the template, or of the unit if it is not an instance. */
   readonly name: string;
-  /** The hash of each unit's last good file. Missing if no instance was up with its old file. */
+  /**
+   * The hash of each unit's last healthy version. Missing if no instance was up with its old file.
+   */
   readonly lastHealthy: ReadonlyMap<string, string>;
   /** The requests whose units are not all updated and available yet. */
   readonly requests: readonly RollingRequestGroup[];
@@ -25,7 +27,7 @@ export interface RollingUpdate {
   readonly modRevision: Revision;
 }
 
-/** One request that changed several units together as a rolling change. */
+/** One request that changed several units together as a rolling update. */
 export interface RollingRequestGroup {
   /** The `Unit.rolling.id` that the units of this request share. */
   readonly id: string;
@@ -59,7 +61,7 @@ export const changeFailureCodes = [
   'companion',
 ] as const;
 
-/** The first copy that failed in a rolling change. While it is stored, the change is halted. */
+/** The first copy that failed in a rolling update. While it is stored, the change is halted. */
 export interface ChangeFailure extends Omit<RollingRequestGroup, 'stage'> {
   /** The hash of the unit file with which the copy failed. */
   readonly hash: string;
@@ -70,7 +72,7 @@ export interface ChangeFailure extends Omit<RollingRequestGroup, 'stage'> {
   readonly code: (typeof changeFailureCodes)[number];
   /** A human-readable reason, like `GET http://10.0.0.1:8080/up: 500, for 30s (CheckStartSec=)`. */
   readonly reason: string;
-  /** The copies that are being, or have been, rolled back to their last good file. */
+  /** The copies that are being, or have been, rolled back to their last healthy version. */
   readonly rolledBack: readonly { readonly unit: string; readonly machine: string }[];
 }
 
@@ -85,7 +87,7 @@ export interface ChangeWrite {
 
 export type RollingUpdateFields = Omit<RollingUpdate, 'name' | 'createRevision' | 'modRevision'>;
 
-/** Whether the copy still waits for its turn in a rolling change, and so is not updated yet. */
+/** Whether the copy still waits for its turn in a rolling update, and so is not updated yet. */
 export function waitsForTurn(unit: Unit, { hash, restarts }: Assignment): boolean {
   if (unit.rolling === undefined) return false;
   // A restart of all copies raises the shared counter above that of every machine. Restarts on

@@ -49,7 +49,7 @@ export function credentialNameProblem(name: string): string | null {
   return `${JSON.stringify(name.slice(0, 60))} cannot be the name of a credential: use up to 200 letters, digits and "_.@-", and begin with a letter or a digit`;
 }
 
-/** The name prefixes of the proxy's credentials, which only entry machines receive. */
+/** The name prefixes of the proxy's credentials, which only ingress machines receive. */
 export const proxyCredentialPrefixes = {
   /** The leader's certificate for a host, from ACME or the internal CA. */
   issued: 'route-acme.',

@@ -1,7 +1,7 @@
 import type { Leader } from './cluster.ts';
 import type { Machine } from './machine.ts';
 
-/** The first `recordVersion` of each feature. `moves` has cordons, drains and rolling changes. */
+/** The first `recordVersion` of each feature. `moves` has cordons, drains and rolling updates. */
 const firstVersions = {
   moves: 1,
   projects: 2,

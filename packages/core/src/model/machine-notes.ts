@@ -1,6 +1,6 @@
 import type { Revision } from './unit.ts';
 
-/** A copy of the last `StickyHome` that a machine has seen of a unit whose data it has or had. */
+/** A copy of the last `StickyPin` that a machine has seen of a unit whose data it has or had. */
 export interface PinNote {
   readonly unit: string;
   /** The machine with the current data. If it is another one, the data here were left behind. */

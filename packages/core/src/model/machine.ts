@@ -36,7 +36,7 @@ export interface Capacity {
  * - 6: `inheritedFrom` in `home/<unit>`;
  *   `runs/<unit>`, units and assignments with `Once=yes`, and assignments with `isPaused`
  * - 7: `change/<name>`, and checks in states
- * - 8: `keepers`, `tree/<digest>` and `copy/<machine>/<digest>`; units and assignments with trees
+ * - 8: `keepers`, `tree/<digest>` and `copy/<machine>/<digest>`; units and assignments with bundles
  * - 9: `restore`, kept units in states, `roster/health/<machine>` and `roster/turn`
  * - 10: `route/<host>`, `acme`, `proxy/` and `proxied/`; routes in addresses, and ports in states
  * - 11: `notify` and `notified`
@@ -71,7 +71,7 @@ export interface Machine {
   readonly version: string;
   /** The CPU architecture in systemd's spelling, such as `x86-64`. Absent with an older musterd. */
   readonly architecture?: string | undefined;
-  /** The machine is or was a keeper, and had too little disk space for a tree. */
+  /** The machine is or was a replica, and had too little disk space for a bundle. */
   readonly lacksRoomForTrees?: true | undefined;
   /** The version of podman on the machine. Absent if podman is missing or has no Quadlet. */
   readonly podman?: string | undefined;
@@ -119,7 +119,7 @@ export interface Machine {
   readonly system?: MachineOsStatus;
   /**
    * The machine's facts that etcd lacks. The notes may also repeat records, and during the hold
-   * after a restore they have all homes and runs. Absent if there are none.
+   * after a restore they have all pins and runs. Absent if there are none.
    */
   readonly notes?: MachineNotes | undefined;
   /** When this record last changed, in ms since the epoch. Absent if it was not recorded. */

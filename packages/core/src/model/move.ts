@@ -32,7 +32,7 @@ export interface StartedMove extends PlannedMove {
 export type MoveRequester =
   | { readonly type: 'drain'; readonly machine: string }
   | { readonly type: 'user'; readonly by: string }
-  /** A rolling change starts the new version on another machine, to avoid downtime. */
+  /** A rolling update starts the new version on another machine, to avoid downtime. */
   | {
       readonly type: 'rolling';
       /** Mod revision of `unit/<name>` with the new content, or of a newer credential. */
@@ -50,7 +50,7 @@ export interface RequestedMove extends StartedMove {
   readonly down?: readonly string[];
   /** Why the units failed on the new machine. Set until they are back on the old machine. */
   readonly failure?: string;
-  /** The move was given up. Only a rolling change's move is then kept, until it is superseded. */
+  /** The move was given up. Only a rolling update's move is then kept, until it is superseded. */
   readonly isOver?: true;
 }
 
@@ -63,7 +63,7 @@ export interface RequestedMoves {
   readonly modRevision: Revision;
 }
 
-/** Returns the moves in progress, without the abandoned moves of failed rolling changes. */
+/** Returns the moves in progress, without the abandoned moves of failed rolling updates. */
 export function movesUnderWay(requested: RequestedMoves | null): readonly RequestedMove[] {
   return (requested?.moves ?? []).filter(({ isOver }) => isOver !== true);
 }

@@ -3,14 +3,14 @@ import type { Origin, Revision } from './unit.ts';
 export const notifyFormats = ['json', 'text', 'chat'] as const;
 export const maxNotifyAfterMs = 24 * 3600_000;
 
-/** The settings of alerts about causes, stored under `notify`. The secret URLs are kept apart. */
+/** The settings of alerts about problems, stored under `notify`. The secret URLs are kept apart. */
 export interface NotifySettings {
   readonly hasWebhook: boolean;
   /** The service that is run for each alert instead of calling a webhook, or null. */
   readonly unit: string | null;
   readonly hasHeartbeat: boolean;
   readonly format: (typeof notifyFormats)[number];
-  /** A cause is reported once it has lasted this long in total. */
+  /** A problem is reported once it has lasted this long in total. */
   readonly afterMs: number;
   readonly origin: Origin;
   readonly modRevision: Revision;
@@ -34,7 +34,7 @@ export interface AlertEvent extends OngoingAlert {
   readonly id: string;
   readonly state: 'began' | 'ended';
   readonly why: string;
-  /** When the cause began or ended, in ms since the epoch. */
+  /** When the problem began or ended, in ms since the epoch. */
   readonly at: number;
 }
 

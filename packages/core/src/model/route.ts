@@ -106,8 +106,8 @@ export interface RouteCertificate {
 }
 
 /**
- * The state of the proxy of an entry machine, stored under `proxy/<machine>` on that machine's
- * lease. An entry machine is one that runs the unit with `Proxy=`.
+ * The state of the proxy of an ingress machine, stored under `proxy/<machine>` on that machine's
+ * lease. An ingress machine is one that runs the unit with `Proxy=`.
  */
 export interface ProxyReport {
   readonly machine: string;

@@ -1,37 +1,40 @@
 import type { Revision } from './unit.ts';
 
-/** The hex SHA-256 of a tree's manifest. A tree is the content of one `Files=` source. */
+/** The hex SHA-256 of a bundle's manifest. A bundle is the content of one `Files=` source. */
 export type Digest = string;
 
 export interface BundleSize {
-  /** The total size of the tree's files. */
+  /** The total size of the bundle's files. */
   readonly bytes: number;
-  /** The number of regular files in the tree. */
+  /** The number of regular files in the bundle. */
   readonly files: number;
 }
 
 /**
- * Records that the cluster has a tree, stored under `tree/<digest>`. The API writes the record, and
- * rewrites it with each unit file that names the tree. The leader removes it.
+ * Records that the cluster has a bundle, stored under `tree/<digest>`. The API writes the record,
+ * and rewrites it with each unit file that names the bundle. The leader removes it.
  */
 export interface Bundle extends BundleSize {
   readonly digest: Digest;
-  /** Two keepers, or the only present one, have stored the tree. Units may name only safe trees. */
+  /**
+   * Two replicas, or the only present one, have stored the bundle. Units may name only safe
+   * bundles.
+   */
   readonly isSafe: boolean;
-  /** The `downloadKey` of each URL that gave this tree, so that it is not downloaded again. */
+  /** The `downloadKey` of each URL that gave this bundle, so that it is not downloaded again. */
   readonly downloads: readonly string[];
   readonly modRevision: Revision;
 }
 
-/** The machines that hold every tree, stored under `keepers`. The leader writes it. */
+/** The machines that hold every bundle, stored under `keepers`. The leader writes it. */
 export interface BundleReplicas {
-  /** The machine ids of the keepers, sorted. */
+  /** The machine ids of the bundle replicas, sorted. */
   readonly machines: readonly string[];
   readonly modRevision: Revision;
 }
 
 /**
- * Says that a machine has a whole tree on its disk, stored under `copy/<machine>/<digest>`. The
+ * Says that a machine has a whole bundle on its disk, stored under `copy/<machine>/<digest>`. The
  * machine writes it on its lease.
  */
 export interface BundleCopyRecord {
@@ -40,7 +43,7 @@ export interface BundleCopyRecord {
   readonly modRevision: Revision;
 }
 
-/** The replication status of a tree on the keepers, at one revision of etcd. */
+/** The replication status of a bundle on the replicas, at one revision of etcd. */
 export interface BundleReplicationStatus {
   /** The mod revision of `tree/<digest>`. 0 if there is no such record. */
   readonly record: Revision;
@@ -48,14 +51,14 @@ export interface BundleReplicationStatus {
   readonly replicasRecord: Revision;
   readonly bundleReplicas: readonly {
     readonly machine: string;
-    /** The keeper is registered, its musterd runs, and its agent is not being retired. */
+    /** The bundle replica is registered, its musterd runs, and its agent is not being retired. */
     readonly isPresent: boolean;
-    /** The mod revision of the keeper's `copy/` key, or 0 if it does not have the tree. */
+    /** The mod revision of the replica's `copy/` key, or 0 if it does not have the bundle. */
     readonly copy: Revision;
   }[];
 }
 
-/** Whether the cluster can spare this machine's copy of a tree. Local units may still use it. */
+/** Whether the cluster can spare this machine's copy of a bundle. Local units may still use it. */
 export function isSpareBundleCopy(
   machine: string,
   { record, bundleReplicas }: BundleReplicationStatus,

@@ -56,7 +56,7 @@ export interface Unit {
   /** Additional counters by machine id. Absent if no request named single machines. */
   readonly perMachine?: Readonly<Record<string, MachineRestartCounters>>;
   /**
-   * Present if the latest change is a rolling change, in which each copy stays as it is until the
+   * Present if the latest change is a rolling update, in which each copy stays as it is until the
    * leader gives it its turn. Units that were changed in one request share the id. If absent, the
    * change applies to all machines at once.
    */

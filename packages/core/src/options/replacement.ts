@@ -10,7 +10,7 @@ export interface DrainAndRollbackPolicy {
   /** `CanarySec=`: how long a change's first instance must be up. At least `MinReadySec=`. */
   readonly canaryMs: number;
   /**
-   * Whether an instance that has run with this file may get its last good file again:
+   * Whether an instance that has run with this file may get its last healthy version again:
    * - `at-once`: it is rolled back when it fails.
    * - `elsewhere`: it keeps the file on its machine, but a failover or a move gives it the good
    *   one.

@@ -31,7 +31,7 @@ interface EarlyDestroyPlan {
 /**
  * Finds the dropped units to destroy before the new ones are up: those whose room or data a new
  * unit needs, and instances that are down and would use up `MaxUnavailable=` forever.
- * @param unproven - the units of the rollout that have not been up for `MinReadySec=`
+ * @param notYetAvailable - the units of the rollout that have not been up for `MinReadySec=`
  */
 export function planEarlyDestroys(
   snapshot: ClusterSnapshot,

@@ -39,7 +39,7 @@ export function handoversOf(revision: ProjectRevision): readonly Handover[] {
 export interface HandoverStepBudget {
   /** How many copies of one template or unit stop serving. */
   readonly cost: number;
-  /** How many copies may be down. As in a rolling change, the new unit files decide that. */
+  /** How many copies may be down. As in a rolling update, the new unit files decide that. */
   readonly allowed: number;
 }
 

@@ -26,7 +26,7 @@ interface Predecessor {
 /**
  * Detects renamed units in a revision: new sticky units that use a directory or volume of a dropped
  * unit. The function is pure, so a dry run and each step of the leader get the same result.
- * @returns the home of each renamed unit, or null if the revision wants its predecessor back
+ * @returns the pin of each renamed unit, or null if the revision wants its predecessor back
  */
 export function pinsOfRenamedUnits(
   snapshot: ClusterSnapshot,
@@ -88,7 +88,9 @@ function newStickyUnits(snapshot: ClusterSnapshot, change: Work): Map<string, re
   return found;
 }
 
-/** Locates a unit's data: at its home, or else where it runs. Null if global or unplaced. */
+/**
+ * Locates a unit's data: on its pinned machine, or else where it runs. Null if global or unplaced.
+ */
 function predecessorOf(snapshot: ClusterSnapshot, unit: Unit): Predecessor | null {
   const { name, hash } = unit;
   const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
@@ -110,7 +112,7 @@ function isSameInstance({ unit }: Predecessor, renamed: string): boolean {
   return instance !== null && parseUnitName(unit.name).instance === instance;
 }
 
-/** Builds a home that waits for all old units with the same data there, and their predecessors. */
+/** Builds a pin that waits for all old units with the same data there, and their predecessors. */
 function pinFrom(
   snapshot: ClusterSnapshot,
   renamed: string,

@@ -116,7 +116,7 @@ function neededUnits({ snapshot, revision, scope, known, written }: Context): En
 }
 
 /**
- * Finds crashes of new units, which have no rolling change to record them. A crash within
+ * Finds crashes of new units, which have no rolling update to record them. A crash within
  * `MinReadySec=` is ignored, because many programs exit until their database is up. A later one
  * counts if the unit has a health check, or if other units are to be destroyed.
  */

@@ -17,7 +17,7 @@ import { previousDataOwners } from './renamed-units.ts';
 interface UnitProgress {
   /**
    * `skipped` means that no agent is there to act, `waiting` that the unit's turn in a rolling
-   * change has not come, and `unplaced` that no machine has the unit.
+   * update has not come, and `unplaced` that no machine has the unit.
    */
   readonly state: 'done' | 'skipped' | 'changing' | 'waiting' | 'failed' | 'unplaced';
   readonly machines: readonly string[];
@@ -148,7 +148,7 @@ function copyProgress(snapshot: ClusterSnapshot, unit: Unit, copy: Assignment): 
   if (!isHolder(copy)) return progress('changing', here, 'it moves to another machine');
   if (copy.isPaused === true && copy.desiredState !== unit.desiredState)
     return progress('changing', here, 'it is paused until a job has ended');
-  // A stopped unit may keep its last good file for as long as the new one has failed.
+  // A stopped unit may keep its last healthy version for as long as the new one has failed.
   const keepsFile = unit.desiredState !== 'launched' && unit.rolling?.isFileOnly === true;
   if (!keepsFile && waitsForTurn(unit, copy))
     return progress('waiting', here, 'it waits for its turn');

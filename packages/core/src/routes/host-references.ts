@@ -15,7 +15,7 @@ export interface RouteHostRef extends Route {
    * - `unit`: the stored file of a unit, which may be stopped.
    * - `template`: the file of a template, which serves nothing itself.
    * - `copy`: another file, which a machine runs, keeps since a restore, or is about to get.
-   * - `rollback`: the last good file of a change that is not complete.
+   * - `rollback`: the last healthy version of a change that is not complete.
    * - `revision`: a file in a project's wanted revision that the stored unit does not have yet.
    */
   readonly source: 'unit' | 'template' | 'copy' | 'rollback' | 'revision';

@@ -51,7 +51,7 @@ import {
 export const compactionRemedy =
   "Give musterd's user of etcd the role root. Or start etcd with --auto-compaction-retention=1h, and set etcd.compact to off.";
 
-/** The finder for each cause code, in display order. Codes are stable across versions. */
+/** The finder for each problem code, in display order. Codes are stable across versions. */
 const finders = {
   'etcd-silent': ({ silentSince: since }) => {
     if (since === null) return [];
@@ -184,7 +184,7 @@ export type ClusterProblemCode = keyof typeof finders;
 
 export const clusterProblemCodes: readonly string[] = Object.keys(finders);
 
-/** These causes are hidden during the hold after a restore, when they are expected or stale. */
+/** These problems are hidden during the hold after a restore, when they are expected or stale. */
 export const hiddenInHold: ReadonlySet<string> = new Set<ClusterProblemCode>([
   'brake-on',
   'update-stopped',
@@ -206,7 +206,7 @@ export const hiddenInHold: ReadonlySet<string> = new Set<ClusterProblemCode>([
   'rolling-change-stuck',
 ]);
 
-/** A finding with its code, and a key that no other cause has. */
+/** A finding with its code, and a key that no other problem has. */
 interface ClusterProblem extends Omit<ProblemFinding, 'subject' | 'causedBy'> {
   readonly code: string;
   readonly key: string;
@@ -227,7 +227,10 @@ export function clusterProblemsOf(evidence: ProblemEvidence): ClusterProblem[] {
   return problems;
 }
 
-/** Merges a consequence into its cause, such as a stuck rollout into the unit that has failed. */
+/**
+ * Merges a consequence into the problem behind it, such as a stuck rollout into the unit that has
+ * failed.
+ */
 function withConsequence(
   problem: ClusterProblem,
   { title, remedy, project }: ProblemFinding,

@@ -16,7 +16,7 @@ export function describeRollback(copies: ChangeFailure['rolledBack']): string | 
 }
 
 /**
- * Explains which file a copy runs while its rolling change is halted by a failure, else null.
+ * Explains which file a copy runs while its rolling update is halted by a failure, else null.
  * @param change - the record of the unit's template, or of the unit itself
  */
 export function describeHaltedChange(
@@ -38,7 +38,7 @@ export function describeHaltedChange(
   return `it runs ${which}, ${hash.slice(0, 7)}, because the new one has failed: ${why}`;
 }
 
-/** Finds failed rolling changes, except those that are already reported as a stuck rollout. */
+/** Finds failed rolling updates, except those that are already reported as a stuck rollout. */
 export const findFailedChanges: ProblemFinder = ({ snapshot: { changes, units }, stuckRollouts }) =>
   [...changes.values()].flatMap(({ name, failures }) =>
     failures.flatMap((failure) => {

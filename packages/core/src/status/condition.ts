@@ -138,7 +138,7 @@ const outcomes: Readonly<Record<Condition, CopyChangeOutcome>> = {
 };
 
 /**
- * Evaluates the change of a copy, for rollouts, rolling changes, moves and reboots alike.
+ * Evaluates the change of a copy, for rollouts, rolling updates, moves and reboots alike.
  * @param state - has to answer the assignment
  */
 export function outcomeOf(

@@ -12,7 +12,7 @@ import { isServing } from './condition.ts';
 
 type Records = Pick<ClusterSnapshot, 'changes' | 'units'>;
 
-/** Returns the rolling change of a unit or its template, or null if there is none. */
+/** Returns the rolling update of a unit or its template, or null if there is none. */
 export function rollingUpdateOf(
   { changes }: Pick<Records, 'changes'>,
   name: string,
@@ -21,7 +21,7 @@ export function rollingUpdateOf(
 }
 
 /**
- * Returns the stored failure that blocks the unit's rolling change, or null. It also blocks a later
+ * Returns the stored failure that blocks the unit's rolling update, or null. It also blocks a later
  * request with the same failed file, unless that request is not rolling.
  */
 export function blockingFailure(
@@ -50,9 +50,9 @@ export function changeFailureOfFile(
 }
 
 /**
- * Returns the hash of the unit's last good file, or null. A newly added instance borrows that of an
- * older instance with the same target file. In a confined project it does not, because that file
- * was neither checked for the new name nor counted in the quota.
+ * Returns the hash of the unit's last healthy version, or null. A newly added instance borrows that
+ * of an older instance with the same target file. In a confined project it does not, because that
+ * file was neither checked for the new name nor counted in the quota.
  */
 export function lastHealthyVersion(
   records: Records & Pick<ClusterSnapshot, 'limits'>,
@@ -68,7 +68,7 @@ export function lastHealthyVersion(
 }
 
 /**
- * Whether the unit is part of an incomplete rolling change, which may still fail. The record alone
+ * Whether the unit is part of an incomplete rolling update, which may still fail. The record alone
  * does not show this: it may remain for the failure of other instances that an undo left alone.
  */
 export function isInUnfinishedChange(records: Pick<Records, 'changes'>, unit: Unit): boolean {
@@ -91,7 +91,7 @@ export function failureBlockingNewFile(
 }
 
 /**
- * Chooses the file with which a copy starts while its rolling change is halted by a failure.
+ * Chooses the file with which a copy starts while its rolling update is halted by a failure.
  * @param had - the file with which the instance may have run, or null if it has never run
  */
 function fileForStart(snapshot: ClusterSnapshot, unit: DesiredUnit, had: string | null): string {
@@ -100,7 +100,9 @@ function fileForStart(snapshot: ClusterSnapshot, unit: DesiredUnit, had: string 
   return availableLastHealthyVersion(snapshot, unit) ?? had ?? unit.hash;
 }
 
-/** Like `lastGoodFile`, but also null if the text is gone, as when an older leader deleted it. */
+/**
+ * Like `lastHealthyVersion`, but also null if the text is gone, as when an older leader deleted it.
+ */
 export function availableLastHealthyVersion(
   snapshot: ClusterSnapshot,
   unit: DesiredUnit,
@@ -110,7 +112,7 @@ export function availableLastHealthyVersion(
 }
 
 /**
- * Chooses the unit file for a copy while its rolling change is halted by a failure.
+ * Chooses the unit file for a copy while its rolling update is halted by a failure.
  * @param stored - the copy's assignment, or undefined if the unit is new on the machine
  * @param present - the file that the unit has on other machines
  * @param isRestarted - whether a user has asked to start or restart the copy
@@ -143,7 +145,7 @@ export function fileDuringHaltedChange(
   return isUntried ? fileForStart(snapshot, unit, stored.hash) : stored.hash;
 }
 
-/** Chooses the file for an unplaced unit while its rolling change is halted by a failure. */
+/** Chooses the file for an unplaced unit while its rolling update is halted by a failure. */
 export function haltedChangeFileToPlace(snapshot: ClusterSnapshot, unit: DesiredUnit): string {
   const { name, hash } = unit;
   const change = rollingUpdateOf(snapshot, name);
@@ -156,8 +158,8 @@ export function haltedChangeFileToPlace(snapshot: ClusterSnapshot, unit: Desired
 }
 
 /**
- * Predicts whether stopping the failed instance lets its rolling change continue. That requires a
- * unit without a health check, and a version that is up nowhere never replaces the last good ones.
+ * Predicts whether stopping the failed instance lets its rolling update continue. That requires a
+ * unit without a health check, and a version that is up nowhere never replaces the healthy ones.
  * @returns the instances that wait for their turn, sorted, or null if the change stays halted
  */
 export function instancesUnblockedByStop(

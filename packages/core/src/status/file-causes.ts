@@ -7,20 +7,20 @@ import { templateOrName, parseUnitName } from '../unit-file/unit-name.ts';
 import { isRecent } from './finding.ts';
 import type { ProblemEvidence, ProblemFinder } from './finding.ts';
 
-/** The grace period in which a newly registered machine announces its trees. */
+/** The grace period in which a newly registered machine announces its bundles. */
 const announcingMs = 10_000;
 
-/** The grace period in which a keeper fetches a tree. It grows with the size of the tree. */
+/** The grace period in which a replica fetches a bundle. It grows with the size of the bundle. */
 const fetchingMs = (bytes: number): number => 60_000 + bytes / 2000;
 
 /**
- * A tree that a unit names, or that one of its copies still runs with. Trees of earlier revisions
- * are not reported, because nobody could repair them.
+ * A bundle that a unit names, or that one of its copies still runs with. Bundles of earlier
+ * revisions are not reported, because nobody could repair them.
  */
 interface UsedBundle {
   readonly digest: Digest;
   readonly units: Set<string>;
-  /** Where the tree is mounted, such as `web@.service:/opt/shop`. */
+  /** Where the bundle is mounted, such as `web@.service:/opt/shop`. */
   readonly places: Set<string>;
   /** When the oldest of these units or assignments was written, in ms since the epoch. */
   since: number;
@@ -46,7 +46,7 @@ export const findLostBundles: ProblemFinder = (evidence) => {
   };
 };
 
-/** Finds under-replicated trees. It lists no `units`, so it is not blamed for their failures. */
+/** Finds under-replicated bundles. It lists no `units`, so it is not blamed for their failures. */
 export const findUnderReplicatedBundles: ProblemFinder = (evidence) => {
   const { bundleReplicas, bundleCopies, bundles, machines } = evidence.snapshot;
   const used = usedBundles(evidence.snapshot).filter((bundle) => hasCopy(evidence, bundle));
@@ -89,7 +89,7 @@ function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; rem
   return { why: 'has not yet fetched', remedy };
 }
 
-/** Whether a machine may have unannounced trees, as it is rebooting or has just registered. */
+/** Whether a machine may have unannounced bundles, as it is rebooting or has just registered. */
 function mayHaveMore(evidence: ProblemEvidence, id: string): boolean {
   const task = evidence.snapshot.maintenance.get(id)?.task;
   if (task?.type === 'reboot' && task.state === 'rebooting') return task.problem === undefined;

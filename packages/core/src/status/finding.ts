@@ -7,7 +7,7 @@ import type { StateWithCondition } from './failure-phrases.ts';
 export type CopyStateWithCondition = StateWithCondition &
   Pick<UnitState, 'unit' | 'machine' | 'since' | 'check'>;
 
-/** Everything that is known about the cluster, as the input of the cause finders. */
+/** Everything that is known about the cluster, as the input of the problem finders. */
 export interface ProblemEvidence {
   readonly snapshot: ClusterSnapshot;
   /** The current time, in ms since the epoch. */
@@ -19,7 +19,7 @@ export interface ProblemEvidence {
   readonly pending: readonly PendingUnit[];
   readonly absent: readonly { readonly id: string; readonly isHeldBack: boolean }[];
   readonly stuckRollouts: readonly (StuckChange & { project: string; number: number })[];
-  /** Rolling changes outside a rollout. `group` is a template, or a unit that is no instance. */
+  /** Rolling updates outside a rollout. `group` is a template, or a unit that is no instance. */
   readonly stuckRollingUpdates: readonly (StuckChange & { group: string })[];
   /** Absent if nothing is known about the servers and etcd's members. */
   readonly survey?: ServerSurvey | undefined;

@@ -11,7 +11,7 @@ type PinNotes = ReadonlyMap<string, PinNote>;
 /** The scheduler asks for each pair of a unit and a machine, so the result is cached. */
 const cache = new WeakMap<ClusterSnapshot, { revision: number; notes: PinNotes }>();
 
-/** Returns the newest note of each sticky unit whose home in etcd is older or missing. */
+/** Returns the newest note of each sticky unit whose pin in etcd is older or missing. */
 export function newerPinNotes(snapshot: ClusterSnapshot): PinNotes {
   const { revision, machines, pins } = snapshot;
   const cached = cache.get(snapshot);
@@ -30,7 +30,10 @@ export function newerPinNotes(snapshot: ClusterSnapshot): PinNotes {
   return notes;
 }
 
-/** Returns the note by which a unit has moved away from the home that a backup has, or null. */
+/**
+ * Returns the note by which a unit has moved away from the pinned machine that a backup has, or
+ * null.
+ */
 export function noteAgainstPin(snapshot: ClusterSnapshot, unit: string): PinNote | null {
   const pin = snapshot.pins.get(unit);
   if (pin === undefined || pin.modRevision >= (snapshot.restore?.firstRevision ?? 0)) return null;

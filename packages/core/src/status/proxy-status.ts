@@ -5,7 +5,7 @@ import { shortList } from '../text/first-few.ts';
 import { isServing } from './condition.ts';
 
 /**
- * The states of an entry machine's proxy:
+ * The states of an ingress machine's proxy:
  * - `up`: its unit is up, and HAProxy responds to musterd.
  * - `down`: its unit is not up, or HAProxy does not respond.
  * - `away`: musterd is stopped there. HAProxy may keep serving, but gets no updates.

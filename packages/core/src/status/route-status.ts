@@ -31,7 +31,7 @@ export interface RouteStatus extends RoutePath, Pick<RouteHost, 'host' | 'projec
     readonly port: number | null;
     readonly getsRequests: boolean;
   })[];
-  /** The entry machines whose proxy is up, and has loaded the host and its certificate. */
+  /** The ingress machines whose proxy is up, and has loaded the host and its certificate. */
   readonly servedBy: readonly string[];
   /** Null if the route is plain HTTP. */
   readonly certificate: CertificateStatus | null;
@@ -42,9 +42,9 @@ export interface RoutesStatus {
   readonly proxyUnit: string | null;
   /** The certificate issuer, as in `Routing.proxy`. Absent if there is no proxy unit. */
   readonly certificates?: string;
-  /** One for each entry machine. */
+  /** One for each ingress machine. */
   readonly proxies: readonly ProxyStatus[];
-  /** Explains why there is no entry machine, and how to fix that. Null if there is one. */
+  /** Explains why there is no ingress machine, and how to fix that. Null if there is one. */
   readonly note: string | null;
 }
 

@@ -41,7 +41,7 @@ export function mergeTimerHistory(
 type Run = TimerHistory['run'];
 
 /**
- * Whether a sticky job has got a new home after the machine of this successful run has gone. The job
+ * Whether a sticky job has got a new pin after the machine of this successful run has gone. The job
  * then starts empty, and the run would suggest that its output, such as a dump, still exists.
  */
 function hasLostItsData(snapshot: ClusterSnapshot, timer: string, run: Run): boolean {

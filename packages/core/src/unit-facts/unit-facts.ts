@@ -182,7 +182,7 @@ export class UnitFacts {
     return mayRequestCredentials(this.#source.text) ? this.#read().credentials : [];
   }
 
-  /** The unit's `Files=` sources with their trees, for all architectures. */
+  /** The unit's `Files=` sources with their bundles, for all architectures. */
   get bundles(): readonly SourceWithDigest[] {
     if (!mayHaveBundles(this.#source.text)) return [];
     return this.#read(this.#name.replace(/@.+\./, '@.')).bundles;

@@ -183,7 +183,7 @@ test('with all stores emptied, status names the units, and the same apply repair
   expect(await seen()).toBe(thrice('second local'));
 });
 
-test('a keeper is destroyed right after an apply: its units move, and the copies are made anew [nightly]', async () => {
+test('a replica is destroyed right after an apply: its units move, and the copies are made anew [nightly]', async () => {
   const { keepers } = await (await cluster.api()).bundles();
   const numbers = keepers.map(({ machine }) => cluster.numbers.get(machine));
   const lost = (await cluster.running(apps)).find(({ machine }) => numbers.includes(machine));
@@ -202,7 +202,7 @@ test('a keeper is destroyed right after an apply: its units move, and the copies
   await lab.kill(replica);
   await untilText(() => seen().catch(String), thrice('third newest'));
 
-  // Otherwise the leader would wait 10 minutes for the keeper.
+  // Otherwise the leader would wait 10 minutes for the replica.
   await lab.sh(other, `musterctl machine forget --yes ${cluster.at(replica).id}`);
   await untilText(() => replicasOfApp(other), '3 of 3 3 of 3');
 });

@@ -3,12 +3,12 @@ import type { Clock, Unsubscribe } from '@muster/core';
 import { FilesUnavailableError } from '@muster/core/files';
 import type { Digest, Manifest, BundleProvider } from '@muster/core/files';
 
-/** Gives an agent trees without a store or another machine. A fetch takes 1 s for each MiB. */
+/** Gives an agent bundles without a store or another machine. A fetch takes 1 s for each MiB. */
 export class FakeSupply implements BundleProvider {
   readonly architecture = 'x86-64';
-  /** The trees on the machine's disk. */
+  /** The bundles on the machine's disk. */
   readonly present = new Map<Digest, Manifest>();
-  /** path → how often a tree has arrived there */
+  /** path → how often a bundle has arrived there */
   readonly #arrivals = new Map<string, number>();
   /** The result of each fetch. */
   readonly #elsewhere = new Map<Digest, Manifest | Error>();
@@ -49,7 +49,7 @@ export class FakeSupply implements BundleProvider {
     return found;
   }
 
-  /** Stores a tree, also in place of an earlier copy. */
+  /** Stores a bundle, also in place of an earlier copy. */
   put(manifest: Manifest): void {
     const path = this.pathOf(manifest.digest);
     this.#arrivals.set(path, (this.#arrivals.get(path) ?? 0) + 1);

@@ -120,7 +120,7 @@ describe('a unit that runs with files', () => {
     expect([jobs(), (await state())?.problem]).toEqual([['start'], null]);
   });
 
-  test('is neither restarted nor healed without its tree', async () => {
+  test('is neither restarted nor healed without its bundle', async () => {
     supply.present.clear();
     supply.offer(v1, new Error('nobody has it'));
     await cluster.changeCounters('web.service', ({ restarts }) => ({ restarts: restarts + 1 }));
@@ -177,7 +177,7 @@ describe('a unit that runs with files', () => {
     expect([jobs(), (await state())?.problem]).toEqual([['start', 'restart'], null]);
   });
 
-  test('starts after a boot without etcd, but another one whose tree is gone does not', async () => {
+  test('starts after a boot without etcd, but another one whose bundle is gone does not', async () => {
     supply.offer(v2);
     await cluster.write('other.service', web(v2));
     await cluster.clock.advance(15_000);

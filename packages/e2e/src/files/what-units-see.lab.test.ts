@@ -28,7 +28,7 @@ const makeRoot = `mkdir -p root/usr/bin && cp -L /bin/sh /bin/sleep root/usr/bin
   for lib in $(ldd /bin/sh /bin/sleep | grep -o '/lib[^ ]*'); do
     mkdir -p root/usr$(dirname $lib) && cp -L $lib root/usr$lib; done`;
 
-/** Prints each tree of the store that has more or fewer entries than its manifest. */
+/** Prints each bundle of the store that has more or fewer entries than its manifest. */
 const changesInStore = `cd /var/lib/muster/files/trees && for tree in *; do
   test $(find $tree/tree | wc -l) = $(tail -n +2 $tree/manifest | wc -l) || find $tree; done`;
 
@@ -82,7 +82,7 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
       await ctl('destroy user dynamic plus');
     });
 
-    test('host paths, mounts inside a tree and names work, and two versions run side by side', async () => {
+    test('host paths, mounts inside a bundle and names work, and two versions run side by side', async () => {
       const lines = [
         'EnvironmentFile=/opt/shop/a.env\nEnvironmentFile=./b.env\nLoadCredential=key:./shop.yaml',
         'ExecReload=/opt/shop/web say reload\nExecStop=/opt/shop/web say stop',
@@ -151,7 +151,7 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
         ).toBe(226);
     });
 
-    test('a unit whose tree has vanished is not restarted', async () => {
+    test('a unit whose bundle has vanished is not restarted', async () => {
       await put({
         'gone.txt': 'gone\n',
         'gone.service': service('', 'Files=dist:/opt/shop\nFiles=gone.txt:/opt/gone'),

@@ -56,7 +56,7 @@ describe('a change that needs no restart', () => {
   });
 });
 
-describe('a rolling change to a program that is missing', () => {
+describe('a rolling update to a program that is missing', () => {
   const web = [1, 2, 3, 4, 5, 6].map((i) => `web@${i}.service`);
 
   async function roll(text: string, id: string): Promise<void> {

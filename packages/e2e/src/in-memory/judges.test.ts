@@ -57,7 +57,7 @@ const rows: readonly Row[] = [
   ['is skipped, and systemd keeps it loaded', { ...stopped, result: 'exec-condition' }, 'skipped', 'failed', 'failed'],
 ];
 
-/** Begins a rolling change of two instances, and reports this state for the first. */
+/** Begins a rolling update of two instances, and reports this state for the first. */
 function judge(state: Partial<UnitState>, file: string, before?: Partial<UnitState>) {
   const cluster = new PlannedCluster().machine('m1');
   const [first, second] = ['web@1.service', 'web@2.service'];

@@ -48,7 +48,7 @@ test('the missing log of an etcd that muster runs is no reason for a warning', a
   expect(warnings).toEqual([]);
 });
 
-test('a refused compaction is a cause as long as it lasts, and no outage', async () => {
+test('a refused compaction is a problem as long as it lasts, and no outage', async () => {
   const denied = new Error('7 PERMISSION_DENIED: etcdserver: permission denied');
   let isRefused = true;
   let compactMs: number | null = 60_000;

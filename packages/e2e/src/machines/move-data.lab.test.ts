@@ -92,7 +92,10 @@ async function move(step = '', act: (child: ChildProcess) => unknown = () => {})
 const ended = (status: number, text: string) => ({ status, output: expect.stringContaining(text) });
 const mainPid = (): Promise<string> => lab.sh(pin, 'systemctl show -P MainPID db@1');
 
-/** Checks that the units run at home with all confirmed lines, and that the move has left nothing. */
+/**
+ * Checks that the units run on their pinned machine with all confirmed lines, and that the move has
+ * left nothing.
+ */
 async function expectWhole(): Promise<void> {
   const confirmed = await lab.sh(other(), 'cat /srv/confirmed');
   const leftovers =
@@ -147,7 +150,7 @@ test.each([
   },
 );
 
-test('if the disk fills during the last copy, the unit starts at its old home [nightly]', async () => {
+test('if the disk fills during the last copy, the unit starts on its old machine [nightly]', async () => {
   await lab.sh(
     other(),
     `mount -o remount,size=${Math.ceil(megabytes * 1.1) + 4}M /var/lib/private`,
@@ -160,7 +163,7 @@ test('if the disk fills during the last copy, the unit starts at its old home [n
   await lab.sh(other(), 'mount -o remount,size=50% /var/lib/private');
 });
 
-test('after Ctrl-C the unit starts at its old home [nightly]', async () => {
+test('after Ctrl-C the unit starts on its old machine [nightly]', async () => {
   expect(await move('Stopping', (child) => child.kill('SIGINT'))).toEqual(ended(130, 'again'));
   await expectWhole();
 });

@@ -88,7 +88,7 @@ const varying: readonly (readonly [pattern: RegExp, shown: string])[] = [
   // musterctl apply
   [/^ {2}Took: .*$/gm, '  Took: …'],
   // musterctl cluster
-  // Two keepers are enough, and the third may or may not have finished.
+  // Two bundle replicas are enough, and the third may or may not have finished.
   [/The files are on [23] machines/g, 'The files are on … machines'],
   [/^Cluster \S+ at revision \d+$/gm, 'Cluster … at revision …'],
   [/^( *Leader: )\S+ \([0-9a-f]{32}\)$/gm, '$1…'],

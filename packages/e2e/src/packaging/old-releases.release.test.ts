@@ -127,7 +127,7 @@ MinReadySec=1
     log = await SharedFile.create(lab);
     await musterctl('old', 1, `credential set password ${writePassword()}`);
     await musterctl('old', 1, `apply --yes ${writeProject()}`);
-    // The sticky unit would rather be on the worker, so only its home keeps it on a server.
+    // The sticky unit would rather be on the worker, so only its pin keeps it on a server.
     await cluster.launch([
       sleeper('db.service', 'Sticky=yes\nPreferMetadata=muster-role=worker\nMinReadySec=0'),
       sleeper('alone.service', 'OnPartition=stop'),
@@ -153,7 +153,7 @@ MinReadySec=1
     ])('and the %s musterctl asks the %s musterd', (client, asked) => {
       const ctl = (args: string): Promise<string> => musterctl(client, serverWith[asked], args);
 
-      test('a rolling change restarts each instance once and alone', async () => {
+      test('a rolling update restarts each instance once and alone', async () => {
         current.version += 1;
         await ctl(`apply --yes ${writeProject()}`);
         await expectOneRestartEach();

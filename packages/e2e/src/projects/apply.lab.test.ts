@@ -202,7 +202,7 @@ MinReadySec=300ms
     // Machine 1 has the API that the test uses.
     const lost = Math.max(...others.map(({ machine }) => machine));
     await cluster.lab.kill(lost);
-    // If the failed instance was there too, it gets its last good file elsewhere.
+    // If the failed instance was there too, it gets its last healthy version elsewhere.
     const expected = before
       .filter((run) => run.machine === lost || others.some(({ unit }) => unit === run.unit))
       .map(({ unit }) => unit);

@@ -86,7 +86,7 @@ describe('in a stuck rollout', () => {
     ['stop and start', [stop, start]],
     ['unload and start', [{ desiredState: 'inactive' }, start]],
     ['load and restart', [{ desiredState: 'loaded' }, { restart: true }]],
-  ])('%s runs a waiting instance with its last good file', async (_, requests) => {
+  ])('%s runs a waiting instance with its last healthy version', async (_, requests) => {
     const { jobs } = cluster;
     let results: readonly UnitWriteResultBody[] = [];
     for (const request of requests) {
@@ -99,7 +99,7 @@ describe('in a stuck rollout', () => {
     expect(cluster.jobs).toBeGreaterThan(jobs);
   });
 
-  test('an added instance gets the last good file, and the correction in its turn', async () => {
+  test('an added instance gets the last healthy version, and the correction in its turn', async () => {
     expect(await write({ name: web(4), ...start })).toMatchObject([{ getsGoodFile: true }]);
     expect(await wait([web(4)], null)).toEqual({ [web(4)]: 'done' });
     expect(await cluster.programs()).toEqual({ ...good, 'web@4': 'v1' });
@@ -137,7 +137,7 @@ describe('in a stuck rollout', () => {
     expect(await cluster.programs()).toEqual({ 'web@3': 'v1' });
   });
 
-  test('a move of the failed instance says that it gets the last good file', async () => {
+  test('a move of the failed instance says that it gets the last healthy version', async () => {
     const [here] = (await cluster.snapshot()).assignments.get(web(1))?.keys() ?? [];
     const begun = await requestUnitMove(writer(), web(1), here === 'm1' ? 'm2' : 'm1');
     expect(begun.getGoodFile).toEqual([web(1)]);

@@ -221,7 +221,7 @@ test('instances that replace the old ones with Replaces= come one after the othe
   expect(await copies()).toEqual(['web@1', 'web@2', 'web@3']);
 });
 
-test('no unit is ended for an heir with MaxUnavailable=0', async () => {
+test('no unit is ended for a renamed unit with MaxUnavailable=0', async () => {
   const data = 'Sticky=yes\nMaxUnavailable=0\n[Service]\nStateDirectory=db';
   await cluster.apply({ units: [service('db', 'v1', data)] });
   expect(await fewestDuring(pruning([service('pg', 'v1', data)]))).toBe(1);

@@ -164,7 +164,7 @@ describe('a dry run names the machines that units then get', () => {
       expect(await placesIn(cluster)).toEqual(expected);
     }));
 
-  test('a rolling change with MaxUnavailable=0', () =>
+  test('a rolling update with MaxUnavailable=0', () =>
     withCluster(3, async (cluster) => {
       await cluster.byHand(service('web', 'v1', 'MaxUnavailable=0'));
       const change = { ...service('web', 'v2', 'MaxUnavailable=0'), replace: true, rolling: true };
@@ -183,7 +183,7 @@ describe('a dry run names the machines that units then get', () => {
       expect(await placesIn(cluster)).toMatchObject(expected);
     }));
 
-  test('it warns of a replaced file that loses its home or its peer', () =>
+  test('it warns of a replaced file that loses its pin or its peer', () =>
     withCluster(2, async (cluster) => {
       await cluster.byHand(service('db', 'v1', 'Sticky=yes'));
       const change = { ...service('db', 'v1', 'MachineOf=wbe.service'), replace: true };

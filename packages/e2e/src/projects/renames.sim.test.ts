@@ -94,7 +94,7 @@ test('a unit that becomes sticky with its new name inherits, also a directory be
   expect(await watch(6_000)).toEqual(['db 2', 'pg 2']);
 });
 
-test('without prune the heir waits, and the old unit runs on', async () => {
+test('without prune the renamed unit waits, and the old unit runs on', async () => {
   await startDatabase();
   const units = [database('pg')];
   expect(changeOf(await cluster.plan({ units }), 'pg').placement).toEqual({
@@ -106,16 +106,16 @@ test('without prune the heir waits, and the old unit runs on', async () => {
     why: expect.stringContaining('(--prune destroys db.service)'),
   });
   expect(await watch(5_000)).toEqual(['db 2']);
-  // With a file, another unit could start the heir.
+  // With a file, another unit could start the renamed unit.
   expect([...(await cluster.machine(2).systemd.files()).keys()]).toEqual(['db.service']);
   await cluster.begin({ units, prune: true });
   expect(await watch(6_000)).toEqual(['db 2', 'pg 2']);
-  // The undo brings back a unit with a home of its own.
+  // The undo brings back a unit with a pin of its own.
   expect(await cluster.apply({ undo: 0 })).toMatchObject({ state: 'stuck' });
   expect(await watch(5_000)).toEqual(['pg 2']);
 });
 
-test('a unit is no heir any more when the directory has both', async () => {
+test('a unit no longer counts as renamed when the directory has both', async () => {
   await startDatabase();
   await cluster.apply({ units: [database('pg')] });
   await cluster.apply({ units: [database('pg'), database('db')] });
@@ -125,23 +125,29 @@ test('a unit is no heir any more when the directory has both', async () => {
 test.each([
   ['m2', ['db 2']],
   ['m3', ['db 2', 'pg 3']],
-])('an heir that is moved to %s does not start beside the old unit', async (machine, expected) => {
-  await startDatabase();
-  await cluster.apply({ units: [database('pg')] });
-  await requestUnitMove(writer(), 'pg.service', machine, { leaveData: true });
-  await cluster.clock.advance(5_000);
-  expect(await running()).toEqual(expected);
-});
+])(
+  'a renamed unit that is moved to %s does not start beside the old unit',
+  async (machine, expected) => {
+    await startDatabase();
+    await cluster.apply({ units: [database('pg')] });
+    await requestUnitMove(writer(), 'pg.service', machine, { leaveData: true });
+    await cluster.clock.advance(5_000);
+    expect(await running()).toEqual(expected);
+  },
+);
 
-test.each(['m2', 'm3'])('an heir that waits does not hold up the drain of %s', async (machine) => {
-  await startDatabase();
-  await cluster.byHand(service('first'));
-  await cluster.byHand(service('alone', 'v1', 'Conflicts=db.service\nConflicts=first.service'));
-  await cluster.apply({ units: [database('pg')] });
-  await requestDrain(writer(), machine, {});
-  await cluster.clock.advance(30_000);
-  expect((await cluster.snapshot()).maintenance.get(machine)?.task?.state).toBe('drained');
-});
+test.each(['m2', 'm3'])(
+  'a renamed unit that waits does not hold up the drain of %s',
+  async (machine) => {
+    await startDatabase();
+    await cluster.byHand(service('first'));
+    await cluster.byHand(service('alone', 'v1', 'Conflicts=db.service\nConflicts=first.service'));
+    await cluster.apply({ units: [database('pg')] });
+    await requestDrain(writer(), machine, {});
+    await cluster.clock.advance(30_000);
+    expect((await cluster.snapshot()).maintenance.get(machine)?.task?.state).toBe('drained');
+  },
+);
 
 test.each([
   ['a third name', { units: [database('sql')], prune: true }, ['db 2', 'sql 2']],
@@ -174,7 +180,7 @@ test.each(['home/pg.service', 'unit/pg.service', 'unit/db.service'])(
 );
 
 test.each(['before', 'after'])(
-  'the heir waits for a home that vanishes %s the apply',
+  'the renamed unit waits for a pinned machine that vanishes %s the apply',
   async (when) => {
     await startDatabase();
     cluster.store.outage(true, 'm2');
@@ -192,7 +198,7 @@ test.each(['before', 'after'])(
   },
 );
 
-test('the heir has the place of the old unit on a cordoned machine', async () => {
+test('the renamed unit has the place of the old unit on a cordoned machine', async () => {
   await startDatabase();
   const cordon = { origin: { by: 'operator' } };
   await cluster.machine(1).registry.units.writeMaintenance('m2', { cordon }, 0);
@@ -200,7 +206,7 @@ test('the heir has the place of the old unit on a cordoned machine', async () =>
   expect(await watch(6_000)).toEqual(['db 2', 'pg 2']);
 });
 
-test('the old unit is not ended for an heir that its machine would refuse', async () => {
+test('the old unit is not ended for a renamed unit that its machine would refuse', async () => {
   await startDatabase();
   const units = [database('pg', 'MachineMetadata=disk=ssd')];
   const refusal = /pg.service takes over the data of db.service, but cannot run on .*disk/;
@@ -210,7 +216,7 @@ test('the old unit is not ended for an heir that its machine would refuse', asyn
   expect(await running()).toEqual(['db 2']);
 });
 
-test('a rename is refused beside a musterd that would ignore the heir', async () => {
+test('a rename is refused beside a musterd that would ignore the renamed unit', async () => {
   await startDatabase();
   const key = '/muster/machine/m3';
   const record: unknown = JSON.parse(cluster.store.value(key) ?? '');
@@ -220,7 +226,7 @@ test('a rename is refused beside a musterd that would ignore the heir', async ()
   expect(refusals).toEqual([expect.stringMatching(/data of db.service, but .* is too old/)]);
 });
 
-test('the old unit runs on while the heir waits for a migration that fails', async () => {
+test('the old unit runs on while the renamed unit waits for a migration that fails', async () => {
   await startDatabase(database('db', 'Ports=5432'));
   const migration = service('migrate', 'false', '[Service]\nType=oneshot');
   const renamedUnit = database('pg', 'Ports=5432\n[Unit]\nAfter=migrate.service');
@@ -268,7 +274,7 @@ describe('a renamed container', () => {
   });
 });
 
-test('the old unit is not ended for an heir whose credential is not set', async () => {
+test('the old unit is not ended for a renamed unit whose credential is not set', async () => {
   await startDatabase();
   const renamedUnit = database('pg', '[Service]\nLoadCredential=password');
   expect(await cluster.apply({ units: [renamedUnit], prune: true })).toMatchObject({
@@ -299,7 +305,7 @@ test.each(['db', 'db/%i'])(
   },
 );
 
-test('two units on the same data are both ended before an heir starts', async () => {
+test('two units on the same data are both ended before a renamed unit starts', async () => {
   await startDatabase();
   await cluster.apply({ units: [database('db'), database('dump', 'MachineOf=db.service')] });
   await cluster.begin({ units: [database('backup'), database('pg')], prune: true });

@@ -33,7 +33,7 @@ describe('an instance that is rolled back', () => {
     expect(rollout.units.filter((unit) => unit.hasLastGoodFile)).toHaveLength(3);
   });
 
-  test('is reported if it fails with its last good file as well', async () => {
+  test('is reported if it fails with its last healthy version as well', async () => {
     for (const { systemd } of cluster.machines) systemd.script(name, { exitCode: 1 });
     expect(rowOf(await cluster.apply({ units: web('v2') }))).toMatchObject({
       failure: { rollback: { state: 'failed', reason: '1/FAILURE' } },

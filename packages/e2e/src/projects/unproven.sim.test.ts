@@ -63,7 +63,7 @@ test('a directory that wants the failed unit stopped is completed', async () => 
   expect(await cluster.apply({ units: [stopped] })).toMatchObject({ state: 'done' });
 });
 
-test('one instance proves the file for those that are stopped', async () => {
+test('one available instance is enough if the others are stopped', async () => {
   await cluster.apply({ units: template('web', 2) });
   await cluster.begin({ units: template('web', 2, 'v2') });
   await cluster.clock.advance(500);
@@ -71,7 +71,7 @@ test('one instance proves the file for those that are stopped', async () => {
   expect(await cluster.rollout()).toMatchObject({ state: 'done' });
 });
 
-test('a template without a number is not proven by the end of its instances', async () => {
+test('a template without a number does not become available by the end of its instances', async () => {
   await cluster.apply({ units: template('web', null) });
   await cluster.byHand({ name: 'web@7.service', desiredState: 'launched' });
   await cluster.apply({ units: template('web', null, 'missing') });
@@ -83,7 +83,7 @@ test('a template without a number is not proven by the end of its instances', as
   });
 });
 
-test('a rollout waits for the failover of a unit that has not proven its file', async () => {
+test('a rollout waits for the failover of a unit that is not yet available with its file', async () => {
   await cluster.apply({ units: ['a', 'b', 'c'].map((each) => service(each)) });
   await cluster.begin({ units: ['a', 'b', 'c'].map((each) => service(each, 'v2')) });
   await cluster.clock.advance(500);

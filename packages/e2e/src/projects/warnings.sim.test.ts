@@ -42,7 +42,7 @@ describe('a data directory', () => {
     expect(await warnings({ units }, shared)).toEqual([has(remedy), has(remedy)]);
   });
 
-  test('may be shared by tied units of one user, by instances, and with an heir', async () => {
+  test('may be shared by tied units of one user, by instances, and with a renamed unit', async () => {
     const user = 'DynamicUser=yes\nUser=blog';
     const tied = [withData('web', '', user), withData('migrate', 'MachineOf=web.service', user)];
     const instances = template('db', 2, 'v1', 'Sticky=yes\n[Service]\nStateDirectory=db');

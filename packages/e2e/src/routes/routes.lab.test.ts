@@ -91,7 +91,7 @@ test('requests wait while the only instance restarts on its machine, and is roll
   shop.options = options;
 });
 
-test('no request fails in a deploy, or when an entry machine reboots with its instance', async () => {
+test('no request fails in a deploy, or when an ingress machine reboots with its instance', async () => {
   expectNoFailure(await shop.deploy());
   expectNoFailure(await shop.scale(3));
   expectNoFailure(await site.reboot([2]));

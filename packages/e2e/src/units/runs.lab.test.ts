@@ -171,7 +171,7 @@ test('a run outlasts its unit with its files, credential and lease, until it is 
   await there('test -e /run/credstore/key && test -e /run/muster/lease');
   const pid = await there("systemctl show -P MainPID 'muster-run-gone-*'");
   expect(await there(`cat /proc/${pid}/root/srv/own/page`)).toBe('kept');
-  // The store removes no tree that a file in this directory names.
+  // The store removes no bundle that a file in this directory names.
   const bundle = await there("grep -o '/[^=:]*/tree\\b' /run/systemd/system/muster-run-gone-*");
   expect(await there(`cat ${bundle}/page`)).toBe('kept');
   expect((await run('--stop gone')).stdout).toMatch(/^Stopped muster-run-gone-/);

@@ -111,7 +111,7 @@ test('a timer whose machine dies before or after its time triggers once', async 
   await untilText(() => musterctl('status || true'), /k-dies.service has an unknown result/);
 });
 
-test('a good run by hand ends the cause', async () => {
+test('a good run by hand ends the problem', async () => {
   await cluster.lab.sh(1, 'touch /run/mended');
   await cluster.lab.sh(
     1,

@@ -252,7 +252,9 @@ export function createDiskOperations(fs: typeof Fs, buffer: Uint8Array) {
     /** Removes a file or a folder, and follows no link. */
     remove: (path: string): Promise<void> => removeTree(path, statOf(path)?.isDirectory() === true),
 
-    /** Removes objects that no tree links to. Unlinking sets the ctime, which shows since when. */
+    /**
+     * Removes objects that no bundle links to. Unlinking sets the ctime, which shows since when.
+     */
     prune(folder: string, unusedMs: number, keptNames: ReadonlySet<string>): Promise<void> {
       const limit = unusedMs === 0 ? Infinity : Date.now() - unusedMs;
       return eachIn(folder, ({ name }) => {

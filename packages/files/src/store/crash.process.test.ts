@@ -9,7 +9,7 @@ import { add, digestAt, noise, bundleOf, useStores } from '../testing/test-store
 
 const stores = useStores();
 
-test('a process that is killed at random moments leaves only whole trees and files', async () => {
+test('a process that is killed at random moments leaves only whole bundles and files', async () => {
   const sizes = Array.from({ length: 12 }, (_, i) => (i % 6 === 1 ? 600_000 : 100 + i));
   const bundle = bundleOf(
     Object.fromEntries(sizes.map((size, i) => [`${i}/${i}`, noise(i, size)])),
@@ -58,7 +58,7 @@ test('a process that is killed at random moments leaves only whole trees and fil
   expect(seen.size).toBe(2);
 }, 180_000);
 
-test('without root and with any umask, all can read a tree, and it can be removed', () => {
+test('without root and with any umask, all can read a bundle, and it can be removed', () => {
   const script = storeScript(
     `if (process.getuid() === 0) process.setuid(65534);
     process.umask(0o077);
@@ -79,7 +79,7 @@ test('without root and with any umask, all can read a tree, and it can be remove
   expect(readdirSync(directory, { recursive: true })).toEqual(['incoming', 'objects', 'trees']);
 });
 
-test('Node warns of nothing when many trees are added at once', () => {
+test('Node warns of nothing when many bundles are added at once', () => {
   const script = storeScript(
     `process.on('warning', ({ name }) => console.log(name));
     const adding = (i) => {

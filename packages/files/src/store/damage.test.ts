@@ -19,38 +19,41 @@ function overwrite(path: string, content: string, flag = 'r+'): void {
   fs.writeFileSync(path, content, { flag });
 }
 
-test.each(['send', 'verify'])('after %s has found a rotten file, no tree gets it', async (call) => {
-  let store = stores.open();
-  const [a, b] = [bundleOf({ ...shared, a: 'a' }), bundleOf({ other: shared['lib/big'] })];
-  const [sound, later] = [bundleOf({ small: 'small' }), bundleOf({ ...shared, c: 'c' })];
-  for (const bundle of [a, b, sound]) await add(store, bundle);
-  let changes = 0;
-  store.onChange(() => (changes += 1));
-  overwrite(`${store.pathOf(a.digest)}/lib/big`, 'rot');
-  const all = buildSelection(a.manifest, () => true);
-  const found =
-    call === 'send' ? collect(store.send(a.digest, all)) : store.verify(a.digest, never);
-  const failure: unknown = await found.catch((error: unknown) => error);
-  const mismatch = expect.objectContaining({ code: 'files-mismatch', path: 'lib/big' });
-  expect([failure, changes]).toEqual([call === 'send' ? mismatch : undefined, 2]);
+test.each(['send', 'verify'])(
+  'after %s has found a rotten file, no bundle gets it',
+  async (call) => {
+    let store = stores.open();
+    const [a, b] = [bundleOf({ ...shared, a: 'a' }), bundleOf({ other: shared['lib/big'] })];
+    const [sound, later] = [bundleOf({ small: 'small' }), bundleOf({ ...shared, c: 'c' })];
+    for (const bundle of [a, b, sound]) await add(store, bundle);
+    let changes = 0;
+    store.onChange(() => (changes += 1));
+    overwrite(`${store.pathOf(a.digest)}/lib/big`, 'rot');
+    const all = buildSelection(a.manifest, () => true);
+    const found =
+      call === 'send' ? collect(store.send(a.digest, all)) : store.verify(a.digest, never);
+    const failure: unknown = await found.catch((error: unknown) => error);
+    const mismatch = expect.objectContaining({ code: 'files-mismatch', path: 'lib/big' });
+    expect([failure, changes]).toEqual([call === 'send' ? mismatch : undefined, 2]);
 
-  await store.close();
-  store = stores.open();
-  expect(await store.list()).toEqual([sound.digest]);
-  expect(await store.damaged()).toEqual([a.digest, b.digest].sort());
-  expect(await store.manifest(a.digest)).toBeNull();
-  await expect(collect(store.send(a.digest, all))).rejects.toMatchObject({ code: 'not-found' });
-  await add(store, later);
-  expect(later.asked).toEqual([['c', 'lib/big']]);
+    await store.close();
+    store = stores.open();
+    expect(await store.list()).toEqual([sound.digest]);
+    expect(await store.damaged()).toEqual([a.digest, b.digest].sort());
+    expect(await store.manifest(a.digest)).toBeNull();
+    await expect(collect(store.send(a.digest, all))).rejects.toMatchObject({ code: 'not-found' });
+    await add(store, later);
+    expect(later.asked).toEqual([['c', 'lib/big']]);
 
-  // A mount holds on to a folder's inode, so a repair has to keep the folders.
-  const inodes = (): number[] =>
-    ['', '/lib', '/lib/small'].map((path) => fs.statSync(store.pathOf(a.digest) + path).ino);
-  const before = inodes();
-  for (const bundle of [a, b]) await add(store, bundle);
-  expect([inodes(), a.asked.length, await store.damaged()]).toEqual([before, 1, []]);
-  for (const { digest } of [a, b, later]) expect(digestAt(store.pathOf(digest))).toBe(digest);
-});
+    // A mount holds on to a folder's inode, so a repair has to keep the folders.
+    const inodes = (): number[] =>
+      ['', '/lib', '/lib/small'].map((path) => fs.statSync(store.pathOf(a.digest) + path).ino);
+    const before = inodes();
+    for (const bundle of [a, b]) await add(store, bundle);
+    expect([inodes(), a.asked.length, await store.damaged()]).toEqual([before, 1, []]);
+    for (const { digest } of [a, b, later]) expect(digestAt(store.pathOf(digest))).toBe(digest);
+  },
+);
 
 test('a repair asks for all rotten files at once, though a sender has met only the first', async () => {
   const [store, bundle] = [stores.open(), bundleOf(shared)];
@@ -78,7 +81,7 @@ test.each<[string, (top: string) => void]>([
   ['a file is a folder', (top) => swap(`${top}/lib/small`, fs.mkdirSync)],
   ['a file is a link', (top) => swap(`${top}/lib/small`, (at) => fs.symlinkSync(outside(), at))],
   ['a folder is a link', (top) => swap(`${top}/lib`, (at) => fs.symlinkSync(outside(), at))],
-])('a tree in which %s is damaged, and is repaired', async (_, harm) => {
+])('a bundle in which %s is damaged, and is repaired', async (_, harm) => {
   const [store, bundle] = [stores.open(), bundleOf(shared)];
   await add(store, bundle);
   harm(store.pathOf(bundle.digest));
@@ -91,7 +94,7 @@ test.each<[string, (top: string) => void]>([
   expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
-test('a tree is whole again, without any sender, once all its files can be read', async () => {
+test('a bundle is whole again, without any sender, once all its files can be read', async () => {
   const [store, bundle] = [stores.open(), bundleOf(shared)];
   await add(store, bundle);
   const path = `${store.pathOf(bundle.digest)}/lib/small`;
@@ -105,7 +108,7 @@ test('a tree is whole again, without any sender, once all its files can be read'
   expect(fs.readdirSync(`${store.pathOf(bundle.digest)}/..`).sort()).toEqual(['manifest', 'tree']);
 });
 
-test('a tree that has lost all but its manifest is not whole after half a repair', async () => {
+test('a bundle that has lost all but its manifest is not whole after half a repair', async () => {
   const [store, bundle] = [stores.open(), bundleOf(shared)];
   await add(store, bundle);
   fs.rmSync(store.pathOf(bundle.digest), { recursive: true });
@@ -118,7 +121,7 @@ test('a tree that has lost all but its manifest is not whole after half a repair
   expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
-test('an object of the wrong size is fetched again, and its trees are marked', async () => {
+test('an object of the wrong size is fetched again, and its bundles are marked', async () => {
   const [store, old, next] = [stores.open(), bundleOf({ a: 'text' }), bundleOf({ b: 'text' })];
   await add(store, old);
   overwrite(`${store.pathOf(old.digest)}/a`, '', 'w');
@@ -138,7 +141,7 @@ test('a rotten object is not copied to the other mode', async () => {
   expect([await store.list(), next.asked]).toEqual([[next.digest], [['a']]]);
 });
 
-test('a manifest with a wrong size gets no object, and harms no tree', async () => {
+test('a manifest with a wrong size gets no object, and harms no bundle', async () => {
   const [store, bundle] = [stores.open(), bundleOf({ a: 'text' })];
   await add(store, bundle);
   const manifest = makeManifest(
@@ -150,7 +153,7 @@ test('a manifest with a wrong size gets no object, and harms no tree', async () 
   expect([await store.list(), await store.damaged()]).toEqual([[bundle.digest], []]);
 });
 
-test('a tree that is removed while it is sent counts as not found', async () => {
+test('a bundle that is removed while it is sent counts as not found', async () => {
   const [store, bundle] = [stores.open(), bundleOf({ a: noise(1, 20_000_000) })];
   await add(store, bundle);
   const all = buildSelection(bundle.manifest, () => true);

@@ -20,7 +20,7 @@ function onSmallDisk(body: string): string[] {
   return output.replaceAll(stores.folder(), '').trimEnd().split('\n');
 }
 
-test('a tree for which the bytes or the inodes do not suffice is refused before it is sent', () => {
+test('a bundle for which the bytes or the inodes do not suffice is refused before it is sent', () => {
   const lines = onSmallDisk(`
     const many = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [i + '/file', 'n' + i]));
     for (const tree of [treeOf({ a: Buffer.alloc(5 << 20) }), treeOf(many)]) {
@@ -32,7 +32,7 @@ test('a tree for which the bytes or the inodes do not suffice is refused before 
   ]);
 });
 
-test('a disk that fills up during a transfer gets its room back, and keeps its trees', () => {
+test('a disk that fills up during a transfer gets its room back, and keeps its bundles', () => {
   const lines = onSmallDisk(`
     const [old, tree] = [treeOf({ a: 'old' }), treeOf({ a: noise(1, 1 << 20), b: noise(2, 2 << 20) })];
     await add(store, old);

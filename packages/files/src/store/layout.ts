@@ -4,7 +4,7 @@ import { InvalidInputError } from '@muster/core';
 import { isDigest } from '@muster/core/files';
 import type { Digest, FileEntry } from '@muster/core/files';
 
-/** The paths of the folders and files in a tree store. */
+/** The paths of the folders and files in a bundle store. */
 export class BundleStorePaths {
   readonly top: string;
   readonly trees: string;
@@ -18,7 +18,9 @@ export class BundleStorePaths {
     this.incoming = `${this.top}/incoming`;
   }
 
-  /** Returns a tree's folder, which has `manifest` and `tree`. If one is missing, it is damaged. */
+  /**
+   * Returns a bundle's folder, which has `manifest` and `tree`. If one is missing, it is damaged.
+   */
   home(digest: Digest): string {
     if (isDigest(digest)) return `${this.trees}/${digest}`;
     throw new InvalidInputError(`${JSON.stringify(digest.slice(0, 80))} is not a digest`);

@@ -9,7 +9,7 @@ const hashBytes = 64;
 const pieceBytes = 64 * 1024;
 
 /**
- * A `TreeStore` for tests and the simulation. It keeps no contents: in its streams, a file is as
+ * A `BundleStore` for tests and the simulation. It keeps no contents: in its streams, a file is as
  * many zeros as its size, followed by its checksum. Like a disk, it can serve one musterd after the
  * other.
  */
@@ -21,7 +21,7 @@ export class MemoryBundleStore implements BundleStore {
   readonly #bundles = new Map<Digest, Manifest>();
   readonly #damaged = new Set<Digest>();
   readonly #objects = new Map<string, { size: number; usedAt: number; isRotten: boolean }>();
-  /** Settles when no tree is being removed. */
+  /** Settles when no bundle is being removed. */
   #removal: Promise<unknown> = Promise.resolve();
   readonly #adding = new Map<Promise<unknown>, Manifest>();
 
@@ -40,12 +40,12 @@ export class MemoryBundleStore implements BundleStore {
     return `/var/lib/muster/files/trees/${digest}/tree`;
   }
 
-  /** Whether the tree is at its path, damaged or not. */
+  /** Whether the bundle is at its path, damaged or not. */
   has(digest: Digest): boolean {
     return this.#bundles.has(digest);
   }
 
-  /** Whether the tree is listed and intact, without even undetected corruption. */
+  /** Whether the bundle is listed and intact, without even undetected corruption. */
   isWhole(digest: Digest): boolean {
     if (!this.has(digest) || this.#damaged.has(digest)) return false;
     return filesOf(this.#get(digest)).every(({ sha256 }) => !this.#objects.get(sha256)?.isRotten);
@@ -55,7 +55,7 @@ export class MemoryBundleStore implements BundleStore {
     return [...this.#objects.values()].reduce((room, { size }) => room - size, this.capacity);
   }
 
-  /** Adds a tree at once. */
+  /** Adds a bundle at once. */
   put(manifest: Manifest): void {
     for (const file of filesOf(manifest)) this.#keep(file);
     this.#bundles.set(manifest.digest, manifest);
@@ -63,7 +63,7 @@ export class MemoryBundleStore implements BundleStore {
     this.#changed.call();
   }
 
-  /** Corrupts the first file of a tree. The store notices that only when it reads the file. */
+  /** Corrupts the first file of a bundle. The store notices that only when it reads the file. */
   rot(digest: Digest): void {
     const [file] = filesOf(this.#get(digest));
     const object = file && this.#objects.get(file.sha256);
@@ -184,7 +184,7 @@ export class MemoryBundleStore implements BundleStore {
     this.#objects.set(sha256, { size, usedAt: this.#clock.monotonic(), isRotten: false });
   }
 
-  /** Whether a file is intact. If not, all trees that contain it are marked as damaged. */
+  /** Whether a file is intact. If not, all bundles that contain it are marked as damaged. */
   #check({ sha256 }: FileEntry): boolean {
     if (this.#objects.get(sha256)?.isRotten === false) return true;
     this.#objects.delete(sha256);

@@ -2,7 +2,7 @@ const maxAheadSeconds = 600;
 
 /**
  * Picks the mtime of each new file. Web servers build an ETag from a file's size and its mtime in
- * seconds, and a later tree may link any object at any path. So files of one size get different
+ * seconds, and a later bundle may link any object at any path. So files of one size get different
  * seconds: the second one that arrives in a second is dated one second ahead.
  */
 export class MtimeAllocator {

@@ -116,7 +116,7 @@ export class ContentAddressedStore {
     await this.write(files, content, () => true, onWritten);
   }
 
-  /** Sets the mtime of files as if they arrived now. This affects all trees that share them. */
+  /** Sets the mtime of files as if they arrived now. This affects all bundles that share them. */
   async touch(
     files: readonly FileEntry[],
     placeOf: (file: FileEntry) => Omit<MtimeUpdate, 'time'>,
@@ -132,7 +132,7 @@ export class ContentAddressedStore {
     this.#times.forgetBefore(Date.now() / 1_000);
   }
 
-  /** Removes the objects that no tree has used for `unusedMs`, except for those of `kept`. */
+  /** Removes the objects that no bundle has used for `unusedMs`, except for those of `kept`. */
   prune(unusedMs: number, kept: readonly FileEntry[]): Promise<void> {
     const names = new Set(
       kept.flatMap((file) => [contentFileName(file), contentFileName(withExecBitFlipped(file))]),

@@ -52,7 +52,7 @@ test.each(['abort', 'close'])('%s ends a stalled add, and its whole files stay',
   expect(bundle.asked).toEqual([['b']]);
 });
 
-test('no tree is added during a removal, and the removed one can come back', async () => {
+test('no bundle is added during a removal, and the removed one can come back', async () => {
   const [store, old, bundle] = [stores.open(), bundleOf({ old: 'old' }), bundleOf({ a: 'new' })];
   await add(store, old);
   const arriving = await stalledAdd(store, bundle.manifest, 'ne', 'w');

@@ -50,7 +50,7 @@ async function empty(store: BundleStore): Promise<void> {
   await store.prune(0);
 }
 
-test('a stream gives its tree however it is cut, and the store sends the same', async () => {
+test('a stream gives its bundle however it is cut, and the store sends the same', async () => {
   const store = stores.open();
   const property = fc.asyncProperty(bundles, cuts, async (bundle, places) => {
     await empty(store);
@@ -76,7 +76,7 @@ const harms: Record<string, (bytes: Buffer, at: number) => Buffer> = {
   },
 };
 
-test('a stream that is shorter, longer or changed gives no tree, and no wrong object', async () => {
+test('a stream that is shorter, longer or changed gives no bundle, and no wrong object', async () => {
   const store = stores.open();
   const harm = fc.tuple(fc.constantFrom(...Object.entries(harms)), fc.nat(), fc.boolean());
   const property = fc.asyncProperty(
@@ -143,7 +143,7 @@ test.each(['tex', 'texts', 'test'])('packFiles refuses %j for "text"', async (co
   await expect(collect(chunks)).rejects.toMatchObject({ code: 'files-mismatch', path: 'a' });
 });
 
-test('no generated manifest writes outside its tree', async () => {
+test('no generated manifest writes outside its bundle', async () => {
   // The store lies deep enough for each generated `..` to stay in the test's folder.
   const deep = 'outside/1/2/3/4/5/6';
   const [store, outside] = [stores.open(`${deep}/files`), join(stores.folder(), 'outside')];

@@ -15,7 +15,7 @@ const shop = {
   'zz/empty*': '',
 };
 
-test('a store without trees creates nothing', async () => {
+test('a store without bundles creates nothing', async () => {
   const store = stores.open();
   expect([await store.list(), await store.damaged()]).toEqual([[], []]);
   expect(await store.manifest(bundleOf(shop).digest)).toBeNull();
@@ -105,7 +105,7 @@ test.each(['list', 'manifest'] as const)('%s notices a store that was emptied', 
   expect(digestAt(store.pathOf(bundle.digest))).toBe(bundle.digest);
 });
 
-test('a removed tree leaves its files until they are pruned', async () => {
+test('a removed bundle leaves its files until they are pruned', async () => {
   const [store, bundle, other] = [stores.open(), bundleOf(shop), bundleOf({ a: 'workers: 2\n' })];
   await Promise.all([add(store, bundle), add(store, bundle)]);
   await add(store, other);

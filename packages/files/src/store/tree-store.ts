@@ -31,7 +31,7 @@ import type { SpaceNeeded } from './disk-space-guard.ts';
 import { fileEntriesOf, listFolder, BundlesDirectoryStore } from './trees.ts';
 
 interface BundleStoreOptions {
-  /** The directory of the store, which is created with the first tree. */
+  /** The directory of the store, which is created with the first bundle. */
   readonly directory: string;
   /** Returns how many bytes have to stay free on the store's disk. */
   readonly reserveBytes: () => number;
@@ -39,7 +39,7 @@ interface BundleStoreOptions {
 }
 
 interface Plan extends MissingBundleFiles {
-  /** The entries that have to be placed: all, or those of a damaged tree that are wrong. */
+  /** The entries that have to be placed: all, or those of a damaged bundle that are wrong. */
   readonly entries: readonly ManifestEntry[];
 }
 
@@ -55,7 +55,7 @@ export function openBundleStore(
 class DiskBundleStore implements BundleStore {
   readonly #disk = new DiskIoThread();
   /**
-   * Trees are built under the shared lock, and trees or objects are removed under the exclusive
+   * Bundles are built under the shared lock, and bundles or objects are removed under the exclusive
    * one. Neither is held while waiting for a stream, so a stalled sender delays only its own add.
    */
   readonly #lock = new ReadWriteLock();
@@ -69,7 +69,7 @@ class DiskBundleStore implements BundleStore {
   readonly #listeners: Listeners;
   readonly #log: Log;
   #cleared: Promise<void> | null = null;
-  /** The trees that were intact when they were last checked. */
+  /** The bundles that were intact when they were last checked. */
   readonly #listed = new Set<Digest>();
 
   constructor({ directory, reserveBytes, log }: BundleStoreOptions) {
@@ -204,7 +204,7 @@ class DiskBundleStore implements BundleStore {
     await this.#disk.stop();
   }
 
-  /** Repairs a damaged tree if that needs no download, as after a transient read error. */
+  /** Repairs a damaged bundle if that needs no download, as after a transient read error. */
   async #repairLocally(digest: Digest, signal: AbortSignal): Promise<void> {
     const manifest = await this.#bundles.readSuspect(digest);
     if (manifest === null) return;
@@ -295,7 +295,7 @@ class DiskBundleStore implements BundleStore {
     }
   }
 
-  /** Works out what has to be fetched and placed for a tree. Returns null if it is intact. */
+  /** Works out what has to be fetched and placed for a bundle. Returns null if it is intact. */
   async #plan(manifest: Manifest, signal: AbortSignal): Promise<Plan | null> {
     if (await this.#isWhole(manifest.digest)) return null;
     let { entries } = manifest;
@@ -310,8 +310,8 @@ class DiskBundleStore implements BundleStore {
   }
 
   /**
-   * Removes the objects of corrupt files, and marks all trees that contain them as damaged.
-   * @param found - a tree in which something was found to be wrong or missing
+   * Removes the objects of corrupt files, and marks all bundles that contain them as damaged.
+   * @param found - a bundle in which something was found to be wrong or missing
    */
   async #quarantine(corruptFiles: readonly CorruptFile[], found: Manifest | null): Promise<void> {
     if (corruptFiles.length === 0 && found === null) return;
@@ -319,7 +319,7 @@ class DiskBundleStore implements BundleStore {
       for (const digest of await this.#bundles.removeCorruptObjects(corruptFiles))
         await this.#markDamaged(digest);
       if (found === null || !(await this.#isWhole(found.digest))) return;
-      // Check again under the lock: the tree may have been removed and added again meanwhile.
+      // Check again under the lock: the bundle may have been removed and added again meanwhile.
       if ((await this.#bundles.misplaced(found)).size > 0) await this.#markDamaged(found.digest);
     });
   }
@@ -350,7 +350,7 @@ class DiskBundleStore implements BundleStore {
 }
 
 function needOf(manifest: Manifest, { toFetch, toCopy, entries }: Plan): SpaceNeeded {
-  // Each directory entry takes about 100 bytes, in the tree as well as in `objects`.
+  // Each directory entry takes about 100 bytes, in the bundle as well as in `objects`.
   const names = (entries.length + toFetch.length) * 100;
   const others = entries.filter(({ type }) => type !== 'file').length;
   return {

@@ -11,7 +11,7 @@ import type { BundleStorePaths } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
 import type { CorruptFile } from './read-files.ts';
 
-/** The manifest of a damaged tree is renamed to this. */
+/** The manifest of a damaged bundle is renamed to this. */
 const suspect = 'manifest.suspect';
 
 type BundleState = 'whole' | 'damaged' | 'absent';
@@ -23,7 +23,7 @@ export interface DamagedBundleEntries {
 }
 
 /**
- * The folder `trees`. A tree is marked as damaged by renaming its manifest, or on a full disk by
+ * The folder `trees`. A bundle is marked as damaged by renaming its manifest, or on a full disk by
  * removing it. Nothing is kept in memory that could be wrong after somebody has removed the folder.
  */
 export class BundlesDirectoryStore {
@@ -47,7 +47,7 @@ export class BundlesDirectoryStore {
     return names.includes('manifest') && names.includes('tree') ? 'whole' : 'damaged';
   }
 
-  /** Reads a tree's manifest. Returns null if it is missing or corrupt. */
+  /** Reads a bundle's manifest. Returns null if it is missing or corrupt. */
   readManifest(digest: Digest): Promise<Manifest | null> {
     return this.#read(digest, 'manifest');
   }
@@ -70,7 +70,7 @@ export class BundlesDirectoryStore {
     }
   }
 
-  /** Returns the manifest that a damaged tree had, or null if it is missing or corrupt. */
+  /** Returns the manifest that a damaged bundle had, or null if it is missing or corrupt. */
   readSuspect(digest: Digest): Promise<Manifest | null> {
     return this.#read(digest, suspect);
   }
@@ -89,7 +89,7 @@ export class BundlesDirectoryStore {
     return wrong;
   }
 
-  /** Compares a stored tree with its manifest. It reads nothing below a folder that is wrong. */
+  /** Compares a stored bundle with its manifest. It reads nothing below a folder that is wrong. */
   async survey(manifest: Manifest, signal: AbortSignal): Promise<DamagedBundleEntries> {
     const home = this.#layout.home(manifest.digest);
     const wrong = await this.misplaced(manifest);
@@ -105,7 +105,7 @@ export class BundlesDirectoryStore {
     return { wrong: manifest.entries.filter(({ path }) => wrong.has(path)), corruptFiles };
   }
 
-  /** Removes the objects of corrupt files, and returns the unmarked trees that link to them. */
+  /** Removes the objects of corrupt files, and returns the unmarked bundles that link to them. */
   async removeCorruptObjects(corruptFiles: readonly CorruptFile[]): Promise<Digest[]> {
     const inodes = new Set(corruptFiles.flatMap(({ inode }) => inode ?? []));
     const hashes = new Set(corruptFiles.map(({ file }) => file.sha256));
@@ -142,8 +142,8 @@ export class BundlesDirectoryStore {
   }
 
   /**
-   * Builds a new tree from objects, or repairs a damaged one in place.
-   * @param wrong - the entries to repair, or null for a new tree
+   * Builds a new bundle from objects, or repairs a damaged one in place.
+   * @param wrong - the entries to repair, or null for a new bundle
    * @param renew - has to make a new object for a file that cannot be linked
    */
   async build(
@@ -154,7 +154,7 @@ export class BundlesDirectoryStore {
   ): Promise<void> {
     const [home, work] = [this.#layout.home(manifest.digest), this.#layout.spare()];
     const site = wrong === null ? work : home;
-    // Mark the tree first, or it would count as intact as soon as its root folder is placed.
+    // Mark the bundle first, or it would count as intact as soon as its root folder is placed.
     if (wrong?.[0]?.path === '') await this.markDamaged(manifest.digest);
     try {
       await this.#disk.run('place', [{ type: 'folder', path: work, target: '' }], null);
@@ -186,7 +186,7 @@ export class BundlesDirectoryStore {
     }
   }
 
-  /** Moves a tree to `incoming`, and returns its path there. */
+  /** Moves a bundle to `incoming`, and returns its path there. */
   async withdraw(digest: Digest): Promise<string> {
     const [home, spare] = [this.#layout.home(digest), this.#layout.spare()];
     try {
@@ -196,7 +196,8 @@ export class BundlesDirectoryStore {
       return spare;
     } catch (error) {
       if (!hasErrorCode(error, 'ENOSPC', 'EDQUOT')) throw error;
-      // A full disk may have no room for the rename. The tree is then marked and deleted in place.
+      // A full disk may have no room for the rename. The bundle is then marked and deleted in
+      // place.
       await this.markDamaged(digest);
       return home;
     }
@@ -206,7 +207,8 @@ export class BundlesDirectoryStore {
   async clearIncoming(): Promise<void> {
     for (const name of (await listFolder(this.#layout.incoming)) ?? []) {
       const [path, spare] = [`${this.#layout.incoming}/${name}`, this.#layout.spare()];
-      // Rename first, so that a second musterd that builds there fails and publishes no half tree.
+      // Rename first, so that a second musterd that builds there fails and publishes no half
+      // bundle.
       const isMoved = await rename(path, spare).then(
         () => true,
         () => false,
@@ -219,7 +221,7 @@ export class BundlesDirectoryStore {
     try {
       await rename(work, this.#layout.home(digest));
     } catch (error) {
-      // Another call may have added the same tree meanwhile.
+      // Another call may have added the same bundle meanwhile.
       if ((await this.stateOf(digest)) !== 'whole') throw error;
     }
   }

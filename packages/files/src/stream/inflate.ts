@@ -4,8 +4,8 @@ import { FilesMismatchError } from '@muster/core/files';
 import type { FileEntry } from '@muster/core/files';
 
 /**
- * Decompresses the chunks of a `TreeContentStream`, and reads no more than `files` can need. If the source
- * fails, all earlier data is yielded first, which `pipeline` would drop.
+ * Decompresses the chunks of a `BundleContentStream`, and reads no more than `files` can need. If
+ * the source fails, all earlier data is yielded first, which `pipeline` would drop.
  * @throws {FilesMismatchError} if the chunks are not gzip, or go on after its end
  */
 export async function* inflate(

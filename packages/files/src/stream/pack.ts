@@ -12,7 +12,7 @@ const batchBytes = 256 * 1024;
 const nothing = new Uint8Array();
 
 /**
- * Returns the chunks of a `TreeContentStream`. Nothing is read before the first one is asked for.
+ * Returns the chunks of a `BundleContentStream`. Nothing is read before the first one is asked for.
  * @param progress - is called with the bytes of content that have been read so far
  * @throws {FilesMismatchError} if a file does not have the content that its entry says
  */

@@ -108,7 +108,7 @@ describe('the record of a refusal', () => {
   });
 });
 
-test('a file with a unit that has trees gets a format that older versions ignore', async () => {
+test('a file with a unit that has bundles gets a format that older versions ignore', async () => {
   const withBundles = { ...noted, assignments: [{ ...assignment, hasTrees: true as const }] };
   await open().save(withBundles);
   expect(await readFile(join(directory, 'assignments.json'), 'utf8')).toContain('"format":3');

@@ -28,7 +28,7 @@ function certificate(
   };
 }
 
-/** Of three entry machines, m3 is absent. @param answering - those that report the thumbprint */
+/** Of three ingress machines, m3 is absent. @param answering - those that report the thumbprint */
 function plan(
   routes: RouteHost[],
   credentials: Credential[] = [],
@@ -83,7 +83,7 @@ test('an own certificate gets a successor shortly before it expires', () => {
   expect(ordered([route(a)], [certificate('*.example', 13, { source: 'own' })])).toEqual([a]);
 });
 
-test('an order waits for all present entry machines, unless the certificate would expire', () => {
+test('an order waits for all present ingress machines, unless the certificate would expire', () => {
   const routes = [route(a), route(b), route(c)];
   const stored = [certificate(b, 30), certificate(c, 20)];
   expect(ordered(routes, stored, ['m1'])).toEqual([c]);

@@ -12,7 +12,9 @@ export const dayMs = 24 * 3600_000;
 export const directory = 'https://ca.test/directory';
 const thumbprint = 't'.repeat(43);
 
-/** Runs keepers of certificates on a store in memory, with one entry machine and a CA that counts. */
+/**
+ * Runs keepers of certificates on a store in memory, with one ingress machine and a CA that counts.
+ */
 export class CertificateCluster {
   readonly clock = new VirtualClock({ turns: 1 });
   readonly store = new MemoryStore();

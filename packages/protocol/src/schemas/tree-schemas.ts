@@ -2,7 +2,7 @@ import * as Type from '@sinclair/typebox';
 import { machine, revision, snapshotResponse } from './common-responses.ts';
 import { enumOf, nullable, nullableString, stringList, uint } from './schema.ts';
 
-/** The digest that identifies a tree of `Files=`. */
+/** The digest that identifies a bundle of `Files=`. */
 
 export const bundleDigest = Type.String({
   description: 'The digest of a file bundle, as 64 hex digits.',

@@ -2,11 +2,11 @@ import { Mutex, ReconcileLoop } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 import type { MachineBundlesOptions } from './tree-parts.ts';
 
-/** How often a non-empty store is listed, to notice trees that someone has deleted by hand. */
+/** How often a non-empty store is listed, to notice bundles that someone has deleted by hand. */
 const listEveryMs = 10_000;
 export const bundleResyncIntervalMs = 24 * 3600_000;
 
-/** Keeps this machine's `copy/` keys in etcd in sync with the complete trees on its disk. */
+/** Keeps this machine's `copy/` keys in etcd in sync with the complete bundles on its disk. */
 export class BundleAnnouncer {
   readonly loop: ReconcileLoop;
   readonly #parts: MachineBundlesOptions;
@@ -14,7 +14,7 @@ export class BundleAnnouncer {
   #listed: readonly Digest[] = [];
   readonly #mutex = new Mutex();
 
-  /** @param onListed - is called when the set of stored trees has changed */
+  /** @param onListed - is called when the set of stored bundles has changed */
   constructor(parts: MachineBundlesOptions, onListed: () => void) {
     const { clock, log } = parts;
     this.#parts = parts;
@@ -32,8 +32,8 @@ export class BundleAnnouncer {
   }
 
   /**
-   * Runs work between two passes. The next pass waits for `until`, so that a tree that the work has
-   * withdrawn is not announced again while it is being removed.
+   * Runs work between two passes. The next pass waits for `until`, so that a bundle that the work
+   * has withdrawn is not announced again while it is being removed.
    */
   pause<T>(work: () => Promise<T>, until: Promise<unknown>): Promise<T> {
     const result = this.#mutex.run(work);

@@ -11,7 +11,7 @@ import { openBundleTimestampsFile, bundleStoreDirectory } from './store-files.ts
 import type { MachineBundlesOptions } from './tree-parts.ts';
 import { assignedBundles, installedBundles, mountedBundles } from './trees-in-use.ts';
 
-/** Manages the trees of `Files=` on this machine's disk. */
+/** Manages the bundles of `Files=` on this machine's disk. */
 export interface BundleService {
   /** Can be used before `run` is called, because the API may receive an upload that early. */
   readonly bundles: LocalBundleManager;

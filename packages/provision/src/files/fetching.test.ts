@@ -19,8 +19,8 @@ beforeEach(() => {
 
 afterEach(() => cluster.close());
 
-describe('a tree for a unit', () => {
-  test('comes from a keeper, once for all who ask, and is announced', async () => {
+describe('a bundle for a unit', () => {
+  test('comes from a replica, once for all who ask, and is announced', async () => {
     const [k, , w] = [
       await cluster.add('k', shop),
       await cluster.add('o', shop),
@@ -69,7 +69,7 @@ describe('a tree for a unit', () => {
     ['lying', Infinity, 0, ['f1', 'f2']],
     ['honest', 90_000, 5500, ['f0', 'f1', 'f2']],
   ] as const)(
-    'comes from a worker if the keeper is %s at %d B/s',
+    'comes from a worker if the replica is %s at %d B/s',
     async (manner, rate, ms, files) => {
       Object.assign(await cluster.add('k', shop), { manner, bytesPerSecond: rate });
       await cluster.add('o', shop);
@@ -86,7 +86,7 @@ describe('a tree for a unit', () => {
   test.each([
     [110_000, 1],
     [50_000, 2],
-  ])('comes from the only keeper at %d B/s, in %d streams', async (rate, streams) => {
+  ])('comes from the only replica at %d B/s, in %d streams', async (rate, streams) => {
     (await cluster.add('k', shop)).bytesPerSecond = rate;
     const seen = (await cluster.add('w')).provide(shop);
     await wait(2 * minute);
@@ -107,7 +107,7 @@ describe('a tree for a unit', () => {
     expect(listener).toHaveBeenCalled();
   });
 
-  test('is waited for while a keeper is busy, but not for ever because a worker says so', async () => {
+  test('is waited for while a replica is busy, but not for ever because a worker says so', async () => {
     const [k, o] = [await cluster.add('k', shop), await cluster.add('o', shop)];
     const w = await cluster.add('w');
     [k.manner, o.manner] = ['dead', 'busy'];
@@ -160,7 +160,7 @@ test('a holder is not blamed for the time that the disk takes', async () => {
   expect([watch.signal.aborted, watch.isTooSlow]).toEqual([true, true]);
 });
 
-describe('a keeper', () => {
+describe('a replica', () => {
   test('fetches an upload at once, while it is busy with a backlog', async () => {
     const backlog = ['a', 'b', 'c'].map((name) => bundleOf(name, [100_000_000]));
     const k = await cluster.add('k', shop, ...backlog);
@@ -178,7 +178,7 @@ describe('a keeper', () => {
     expect(cluster.holders(upload)).toEqual(['l']);
   });
 
-  test('that lacks many trees stays below the listeners of which Node warns, and stops', async () => {
+  test('that lacks many bundles stays below the listeners of which Node warns, and stops', async () => {
     const bundles = Array.from({ length: 12 }, (_, i) => bundleOf(`lost ${i}`));
     for (const bundle of bundles) cluster.record(bundle);
     const k = await cluster.add('k', shop);
@@ -205,7 +205,7 @@ describe('a keeper', () => {
     expect(cluster.holders(shop)).toEqual(['w', 'l']);
   });
 
-  test('says that it is full, also after it was replaced, until all trees would fit', async () => {
+  test('says that it is full, also after it was replaced, until all bundles would fit', async () => {
     await cluster.add('k', shop);
     const l = await cluster.add('l');
     l.store.capacity = 2_000_000;

@@ -7,15 +7,15 @@ import type { MachineBundlesOptions, BundleTimestamps } from './tree-parts.ts';
 const hourMs = 3600_000;
 const dayMs = 24 * hourMs;
 const weekMs = 7 * dayMs;
-/** Each pass verifies at most one tree, so that the disk is not kept busy. */
+/** Each pass verifies at most one bundle, so that the disk is not kept busy. */
 const passEveryMs = 10 * 60_000;
 /**
- * A tree is protected for this long after a claim ends, and after musterd starts. By then its
- * upload has written the tree's record, or the unit's assignment has arrived.
+ * A bundle is protected for this long after a claim ends, and after musterd starts. By then its
+ * upload has written the bundle's record, or the unit's assignment has arrived.
  */
 const claimMs = 60_000;
 
-/** Garbage-collects unneeded trees and files, and verifies the remaining trees once a week. */
+/** Garbage-collects unneeded bundles and files, and verifies the remaining bundles once a week. */
 export class BundleJanitor {
   readonly #parts: MachineBundlesOptions;
   readonly #announcer: BundleAnnouncer;
@@ -46,7 +46,7 @@ export class BundleJanitor {
     await this.#loop.run(signal);
   }
 
-  /** Protects a tree from removal while `work` runs, and for `claimMs` afterwards. */
+  /** Protects a bundle from removal while `work` runs, and for `claimMs` afterwards. */
   async claim<T>(digest: Digest, work: () => Promise<T>): Promise<T> {
     const claim = this.#claims.get(digest) ?? { open: 0, endedAt: 0 };
     this.#claims.set(digest, claim);
@@ -60,7 +60,7 @@ export class BundleJanitor {
     }
   }
 
-  /** Removes all unneeded trees and files now, without the usual grace period. Never rejects. */
+  /** Removes all unneeded bundles and files now, without the usual grace period. Never rejects. */
   async makeRoom(): Promise<void> {
     const { store, log } = this.#parts;
     const failed = (err: unknown): void => log.debug({ err }, 'cannot make room for files');
@@ -85,7 +85,7 @@ export class BundleJanitor {
     if (hasTrees) await this.#verifyOne(signal);
   }
 
-  /** Removes the trees that have been unneeded for at least `spareMs`. Calls never overlap. */
+  /** Removes the bundles that have been unneeded for at least `spareMs`. Calls never overlap. */
   #survey(spareMs: number): Promise<void> {
     return this.#surveys.run(() => this.#removeSpare(spareMs).then(() => this.#save()));
   }
@@ -113,7 +113,7 @@ export class BundleJanitor {
     const { registry, machine } = this.#parts;
     if (digests.length === 0) return [];
     const { bundleReplicas, bundles } = registry.snapshot();
-    // A keeper needs every tree that has a record. Skipping those here only saves reads of etcd.
+    // A replica needs every bundle that has a record. Skipping those here only saves reads of etcd.
     const others = digests.filter(
       (digest) => !(bundleReplicas.includes(machine) && bundles.has(digest)),
     );
@@ -125,8 +125,8 @@ export class BundleJanitor {
   }
 
   /**
-   * Returns the trees that nothing uses. A reference moves from assignment to unit file to process,
-   * so checking in this order cannot miss one.
+   * Returns the bundles that nothing uses. A reference moves from assignment to unit file to
+   * process, so checking in this order cannot miss one.
    */
   async #unused(digests: readonly Digest[]): Promise<readonly Digest[]> {
     const { registry, inUse } = this.#parts;
@@ -147,7 +147,7 @@ export class BundleJanitor {
       const standing = await registry.standing(digest);
       if (!isSpareBundleCopy(machine, standing) || this.#isClaimed(digest)) return false;
       if (!(await registry.withdraw(digest, standing)) || this.#isClaimed(digest)) return false;
-      // From here on, a new claim cannot stop the removal, and waits until the tree is gone.
+      // From here on, a new claim cannot stop the removal, and waits until the bundle is gone.
       this.#removals.set(digest, ended);
       return true;
     };
@@ -174,7 +174,7 @@ export class BundleJanitor {
     const notes = await this.#currentNotes();
     const now = clock.now();
     const ageOf = (digest: Digest): number => Math.abs(now - (notes.get(digest)?.checkedAt ?? now));
-    // Verify the most overdue tree, because there may be more trees than passes in a week.
+    // Verify the most overdue bundle, because there may be more bundles than passes in a week.
     const due = (await store.list()).filter((digest) => ageOf(digest) >= weekMs);
     const [digest] = due.sort((a, b) => ageOf(b) - ageOf(a));
     try {
@@ -182,7 +182,8 @@ export class BundleJanitor {
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
-      // Record the check even after a failure, so that an unreadable tree cannot starve the others.
+      // Record the check even after a failure, so that an unreadable bundle cannot starve the
+      // others.
       if (digest !== undefined && !signal.aborted) {
         const spareSince = notes.get(digest)?.spareSince ?? null;
         notes.set(digest, { spareSince, checkedAt: clock.now() });
@@ -191,7 +192,7 @@ export class BundleJanitor {
     }
   }
 
-  /** Returns the timestamps of each tree in the store, also for the damaged ones. */
+  /** Returns the timestamps of each bundle in the store, also for the damaged ones. */
   async #currentNotes(): Promise<Map<Digest, BundleTimestamps>> {
     const { store, clock, log } = this.#parts;
     const digests = new Set([...(await store.list()), ...(await store.damaged())]);

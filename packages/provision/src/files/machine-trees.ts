@@ -16,12 +16,12 @@ import type { ProgressCallback } from './tree-fetch.ts';
 import type { MachineBundlesOptions } from './tree-parts.ts';
 
 /**
- * Manages the trees of one machine: it fetches, announces, checks and removes them. Each of these
+ * Manages the bundles of one machine: it fetches, announces, checks and removes them. Each of these
  * has a loop of its own, so that a long transfer or a refused write does not hold up the others.
  */
 export class LocalBundleManager implements BundleProvider {
   readonly architecture: string;
-  /** The store for the API. It protects an uploaded tree from removal until its record exists. */
+  /** The store for the API. It protects an uploaded bundle from removal until its record exists. */
   readonly served: BundleStore;
   readonly #parts: MachineBundlesOptions;
   readonly #announcer: BundleAnnouncer;
@@ -95,7 +95,7 @@ export class LocalBundleManager implements BundleProvider {
   }
 
   /**
-   * Adds a tree. On a full disk it frees space, and retries unless the stream was already opened.
+   * Adds a bundle. On a full disk it frees space, and retries unless the stream was already opened.
    */
   async #add(...[manifest, open, options]: Parameters<BundleStore['add']>): Promise<void> {
     const { store, observer } = this.#parts;
@@ -121,7 +121,7 @@ export class LocalBundleManager implements BundleProvider {
     try {
       await this.#add(...call);
     } catch (error) {
-      // Report the machine as full only if it has no room at all, not if this tree is too large.
+      // Report the machine as full only if it has no room at all, not if this bundle is too large.
       const isFull = error instanceof FilesNoSpaceError && (await this.#parts.roomBytes()) <= 0;
       if (isFull) this.#replicator.foundFull();
       throw error;
@@ -164,7 +164,7 @@ interface Transfer {
   progress: Parameters<ProgressCallback> | null;
 }
 
-/** Shares one download among all callers who want a tree, and cancels it when none is left. */
+/** Shares one download among all callers who want a bundle, and cancels it when none is left. */
 class SharedTransfers {
   readonly #fetch: Fetch;
   readonly #running = new Map<Digest, Transfer>();

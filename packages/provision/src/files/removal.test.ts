@@ -16,7 +16,7 @@ const upload = (to: BundleMachine, bundle: Manifest): Promise<void> => {
   return to.process.bundles.served.add(bundle, open, { signal });
 };
 
-/** Both keepers and the worker have the tree, and have found that out just now. */
+/** Both replicas and the worker have the bundle, and have found that out just now. */
 beforeEach(async () => {
   cluster = new BundleCluster();
   cluster.keep('k', 'l');
@@ -44,7 +44,7 @@ test('a spare copy goes after a day, withdrawn first, and its files a day later'
   expect(w.store.roomBytes()).toBe(1000);
 });
 
-test('a keeper removes only a tree without a record', async () => {
+test('a replica removes only a bundle without a record', async () => {
   k.store.put(next);
   await cluster.survey();
   await cluster.survey(day);
@@ -62,7 +62,7 @@ test('the day counts across restarts', async () => {
 });
 
 test.each(['assigned', 'installed', 'mounted'] as const)(
-  'a tree stays while it is %s, and for a day after that',
+  'a bundle stays while it is %s, and for a day after that',
   async (kind) => {
     w.uses[kind] = [shop.digest];
     await cluster.survey(day);
@@ -125,7 +125,7 @@ describe('in the moment of the withdrawal', () => {
     expect(onChange).not.toHaveBeenCalled();
   });
 
-  test('the tree is sent again, and the keeper still has it when it writes the record', async () => {
+  test('the bundle is sent again, and the replica still has it when it writes the record', async () => {
     k.store.put(next);
     await cluster.survey();
     once(k, () => void upload(k, next));

@@ -5,7 +5,7 @@ import { bundleResyncIntervalMs } from './announcer.ts';
 import type { MachineBundlesOptions } from './tree-parts.ts';
 
 /**
- * Concurrency limits. `unsafe` trees still lack enough copies, and an upload is waiting for them,
+ * Concurrency limits. `unsafe` bundles still lack enough copies, and an upload is waiting for them,
  * so they have their own limit and never queue behind the others.
  */
 const transfersAtOnce = { safe: 2, unsafe: 4 };
@@ -18,8 +18,8 @@ const roomCheckMs = 10 * 60_000;
 type FetchBundle = (digest: Digest, signal: AbortSignal) => Promise<unknown>;
 
 /**
- * Fetches trees in the background: all trees on a keeper, and on other machines the lost or damaged
- * ones that an installed unit file refers to. It also sets `Machine.lacksRoomForTrees`.
+ * Fetches bundles in the background: all bundles on a replica, and on other machines the lost or
+ * damaged ones that an installed unit file refers to. It also sets `Machine.lacksRoomForTrees`.
  */
 export class BundleReplicator {
   readonly loop: ReconcileLoop;
@@ -33,7 +33,7 @@ export class BundleReplicator {
   readonly #failures = new Map<Digest, number>();
   #whole = new Set<Digest>();
   #damaged = new Set<Digest>();
-  /** The trees that installed unit files refer to. Null if that has to be read again. */
+  /** The bundles that installed unit files refer to. Null if that has to be read again. */
   #installed: ReadonlySet<Digest> | null = null;
   /** When the store was last found full, in ms of the monotonic clock. Null if it has room. */
   #fullAt: number | null = null;
@@ -58,7 +58,7 @@ export class BundleReplicator {
     return this.loop.run(signal);
   }
 
-  /** Marks this machine as full, after the store has rejected a tree for lack of space. */
+  /** Marks this machine as full, after the store has rejected a bundle for lack of space. */
   foundFull(): void {
     if (this.#fullAt === null) this.#parts.onRoom(true);
     this.#fullAt = this.#parts.clock.monotonic();
@@ -71,7 +71,7 @@ export class BundleReplicator {
     if (bundles.size === 0 && this.#attempts.size === 0 && this.#fullAt === null) return;
     await this.#readStore();
     const lacking = [...bundles.values()].filter(({ digest }) => !this.#whole.has(digest));
-    // Only the list of keepers is checked, so a briefly disconnected keeper continues its
+    // Only the list of replicas is checked, so a briefly disconnected replica continues its
     // transfers.
     const isListed = bundleReplicas.includes(this.#parts.machine);
     if (!isListed && lacking.length > 0) this.#installed ??= new Set(await inUse.installed());
@@ -80,7 +80,7 @@ export class BundleReplicator {
     for (const digest of this.#failures.keys())
       if (!digests.has(digest)) this.#failures.delete(digest);
     for (const [digest, { tree, isWaiting, stop }] of this.#attempts) {
-      // A new upload rewrites the tree's record. The fetch is then retried without its backoff.
+      // A new upload rewrites the bundle's record. The fetch is then retried without its backoff.
       const isSentAgain = isWaiting && bundles.get(digest)?.modRevision !== tree.modRevision;
       const isEnding = !isWaiting && this.#whole.has(digest);
       if ((!digests.has(digest) && !isEnding) || isSentAgain) stop.abort();
@@ -136,8 +136,8 @@ export class BundleReplicator {
   }
 
   /**
-   * Verifies a damaged tree again, because a transient read error may have marked the only copy as
-   * damaged. Trees can be large, so this happens only after 1, 2, 4, 8, … failed fetches.
+   * Verifies a damaged bundle again, because a transient read error may have marked the only copy
+   * as damaged. Bundles can be large, so this happens only after 1, 2, 4, 8, … failed fetches.
    */
   async #readAgain(digest: Digest, failures: number, signal: AbortSignal): Promise<void> {
     if (!this.#damaged.has(digest) || !Number.isInteger(Math.log2(failures))) return;
@@ -148,7 +148,8 @@ export class BundleReplicator {
   }
 
   /**
-   * Clears `lacksRoomForTrees` once all missing trees would fit, because a keeper needs them all.
+   * Clears `lacksRoomForTrees` once all missing bundles would fit, because a replica needs them
+   * all.
    */
   async #checkRoom(lacking: readonly Bundle[]): Promise<void> {
     const { clock, roomBytes, onRoom } = this.#parts;

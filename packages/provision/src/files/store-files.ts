@@ -8,7 +8,7 @@ export function bundleStoreDirectory(state: string): string {
   return join(state, 'files');
 }
 
-/** Lists the complete trees without opening the store, which would wipe musterd's transfers. */
+/** Lists the complete bundles without opening the store, which would wipe musterd's transfers. */
 export async function listStoredBundles(state: string): Promise<string[]> {
   const bundles = join(bundleStoreDirectory(state), 'trees');
   return (await namesIn(bundles)).filter((digest) => existsSync(join(bundles, digest, 'manifest')));
@@ -19,8 +19,8 @@ function namesIn(path: string): Promise<string[]> {
 }
 
 /**
- * Removes the tree store and its timestamps. Neither musterd nor any unit may be running.
- * @param mayHaveOnlyCopies - if true, a store that contains trees is kept
+ * Removes the bundle store and its timestamps. Neither musterd nor any unit may be running.
+ * @param mayHaveOnlyCopies - if true, a store that contains bundles is kept
  */
 export async function removeBundleStore(
   state: string,

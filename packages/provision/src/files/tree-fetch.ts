@@ -18,18 +18,18 @@ type FetchParts = Omit<MachineBundlesOptions, 'store'> & {
 export type ProgressCallback = (bytes: number, totalBytes: number) => void;
 
 const usualMinRate = { bytes: 500_000, ms: 5_000 };
-/** A lower minimum for a last try at the keepers, in case this machine's own network is slow. */
+/** A lower minimum for a last try at the replicas, in case this machine's own network is slow. */
 const lastResortMinRate = { bytes: 30_000, ms: 30_000 };
 /** The extra timeout for a manifest, which has about 100 bytes for each file on the wire. */
 const manifestMsPerFile = 2;
 /**
- * How long to keep retrying busy sources while no new source appears. A keeper gets longer, because
- * it may be sending large trees, whereas a worker may only claim to be busy.
+ * How long to keep retrying busy sources while no new source appears. A replica gets longer,
+ * because it may be sending large bundles, whereas a worker may only claim to be busy.
  */
 const busyTimeoutMs = { keeper: 30 * 60_000, other: 2 * 60_000 };
 const pauseMs = { first: 250, max: 5_000 };
 
-/** Downloads one tree, trying the machines that have it until one delivers. */
+/** Downloads one bundle, trying the machines that have it until one delivers. */
 export class BundleDownloader {
   readonly #parts: FetchParts;
   readonly #digest: Digest;
@@ -76,7 +76,7 @@ export class BundleDownloader {
 
   /**
    * Yields the machines to ask in one round. From the second round on, a sample of other machines
-   * with a copy comes before the keepers, which spreads the load. The whole cluster is searched
+   * with a copy comes before the replicas, which spreads the load. The whole cluster is searched
    * only if no source is busy.
    */
   async *#sources(round: number, isAnyBusy: () => boolean): AsyncGenerator<BundleSourceMachine> {
@@ -89,7 +89,8 @@ export class BundleDownloader {
     try {
       const bundleReplicas = (this.#bundleReplicas = await registry.bundleReplicas(this.#digest));
       const withCopy = order(bundleReplicas.filter(({ hasCopy }) => hasCopy));
-      // Keepers without a `copy/` key are asked too: after an upload, that key may be written last.
+      // Replicas without a `copy/` key are asked too: after an upload, that key may be written
+      // last.
       const later = [
         ...(round > 0 ? withCopy : []),
         ...order(bundleReplicas.filter((k) => !k.hasCopy)),
@@ -163,12 +164,12 @@ export class BundleDownloader {
 
   #countFiles(): number {
     const bundles = tryOrNull(() => this.#parts.registry.snapshot().bundles);
-    // Until the trees' records have been read from etcd, the largest size is assumed.
+    // Until the bundles' records have been read from etcd, the largest size is assumed.
     return bundles === null ? bundleLimits.entries : (bundles.get(this.#digest)?.files ?? 0);
   }
 
   /**
-   * Fails if the stream far exceeds the tree's size, as gzip can stream forever without content.
+   * Fails if the stream far exceeds the bundle's size, as gzip can stream forever without content.
    */
   async *#bounded(
     chunks: AsyncIterable<Uint8Array>,

@@ -8,7 +8,7 @@ import type {
 } from '@muster/core/files';
 import type { BundleMetricsRecorder } from '@muster/telemetry';
 
-/** Reads trees from another machine. At its limit of streams, calls fail with the code `busy`. */
+/** Reads bundles from another machine. At its limit of streams, calls fail with the code `busy`. */
 export interface RemoteBundleReader {
   bundleManifest(digest: Digest, signal: AbortSignal): Promise<Manifest>;
   readBundle(
@@ -18,30 +18,30 @@ export interface RemoteBundleReader {
   ): AsyncIterable<Uint8Array>;
 }
 
-/** Says which trees this machine needs. Each method throws if it cannot tell. */
+/** Says which bundles this machine needs. Each method throws if it cannot tell. */
 interface BundlesInUse {
-  /** Returns the trees that an assignment names, in etcd or on the disk, for any architecture. */
+  /** Returns the bundles that an assignment names, in etcd or on the disk, for any architecture. */
   assigned(): Promise<readonly Digest[]>;
-  /** Returns the trees that a unit file on this machine refers to. */
+  /** Returns the bundles that a unit file on this machine refers to. */
   installed(): Promise<readonly Digest[]>;
-  /** Returns the trees that a process has mounted. */
+  /** Returns the bundles that a process has mounted. */
   mounted(): Promise<readonly Digest[]>;
 }
 
 /**
- * The persisted timestamps of a tree. They are ms since the epoch, because they have to survive a
+ * The persisted timestamps of a bundle. They are ms since the epoch, because they have to survive a
  * reboot. A wrong clock is harmless: it only shifts work that is safe at any time.
  */
 export interface BundleTimestamps {
-  /** When the tree was added or last verified. */
+  /** When the bundle was added or last verified. */
   readonly checkedAt: number;
-  /** Since when the tree has been unneeded on this machine. Null while it is needed. */
+  /** Since when the bundle has been unneeded on this machine. Null while it is needed. */
   readonly spareSince: number | null;
 }
 
 export type BundleTimestampsByDigest = Readonly<Record<Digest, BundleTimestamps>>;
 
-/** The dependencies of `LocalTreeManager` and its loops. */
+/** The dependencies of `LocalBundleManager` and its loops. */
 export interface MachineBundlesOptions extends ClockAndLog {
   readonly machine: string;
   readonly architecture: string;

@@ -50,7 +50,7 @@ async function add(store: BundleStore, text: string): Promise<string> {
   return manifest.digest;
 }
 
-test('a tree stays on the disk while a process has it mounted, or a unit file names it', async () => {
+test('a bundle stays on the disk while a process has it mounted, or a unit file names it', async () => {
   const clock = new VirtualClock();
   const store = openBundleStore({
     directory: bundleStoreDirectory(state),
@@ -114,7 +114,7 @@ test('a tree stays on the disk while a process has it mounted, or a unit file na
   expect(fs.readdirSync(state)).toEqual(['opt', 'units']);
 });
 
-test('a store that may have the only copy of a tree is not removed, but an empty one is', async () => {
+test('a store that may have the only copy of a bundle is not removed, but an empty one is', async () => {
   const directory = bundleStoreDirectory(state);
   const store = openBundleStore({ directory, reserveBytes: () => 0, log });
   try {
@@ -166,7 +166,7 @@ test('assignments count in etcd and on the disk, and one that cannot be read is 
   await expect(assignedBundles(registry, onDisk)).rejects.toThrow('b.service does not parse');
 });
 
-test('a container uses the trees of its image and its volumes', () => {
+test('a container uses the bundles of its image and its volumes', () => {
   const [a, b] = ['a'.repeat(64), 'b'.repeat(64)];
   const command = `podman run -v /files/trees/${a}/tree:/a localhost/muster-files:${b}-0123`;
   expect(bundleDigestsInText(command)).toEqual([a, b]);

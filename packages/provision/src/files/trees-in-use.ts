@@ -5,7 +5,7 @@ import { bundleImageRepository, bundlesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import { fallbackOnErrorCodes } from '@muster/host';
 
-/** Returns the trees that the assignments in etcd or in the disk cache name. Throws if unsure. */
+/** Returns the bundles that the assignments in etcd or in the disk cache name. Throws if unsure. */
 export async function assignedBundles(
   registry: Pick<AgentRegistry, 'snapshot' | 'unitFiles'>,
   onDisk: Pick<AssignmentDiskStore, 'load'>,
@@ -24,12 +24,12 @@ const bundleInUse = new RegExp(
   'g',
 );
 
-/** Returns the digests of the trees whose store path or container image appears in a text. */
+/** Returns the digests of the bundles whose store path or container image appears in a text. */
 export function bundleDigestsInText(text: string): Digest[] {
   return [...new Set(text.match(bundleInUse))];
 }
 
-/** Returns the trees that the unit files in `directory` refer to. */
+/** Returns the bundles that the unit files in `directory` refer to. */
 export async function installedBundles(directory: string): Promise<Digest[]> {
   const noneIfMissing = fallbackOnErrorCodes(['ENOENT'], []);
   const entries = await readdir(directory, { withFileTypes: true }).catch(noneIfMissing);
@@ -38,7 +38,7 @@ export async function installedBundles(directory: string): Promise<Digest[]> {
 }
 
 /**
- * Returns the trees that any process has mounted. The root of a mount is relative to its file
+ * Returns the bundles that any process has mounted. The root of a mount is relative to its file
  * system, so only the end of the path is compared. A process may have ended (ENOENT, ESRCH), be a
  * zombie (EINVAL), or belong to another user, who cannot enter this musterd's store (EACCES,
  * EPERM).

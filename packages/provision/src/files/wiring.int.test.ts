@@ -16,7 +16,7 @@ const file = { type: 'file', path: '', size: content.length, sha256, isExecutabl
 const manifest = makeManifest([file]);
 
 function suite(): void {
-  test('musterd stores and announces a tree, if the reserve of the last reload leaves room', async () => {
+  test('musterd stores and announces a bundle, if the reserve of the last reload leaves room', async () => {
     const [manager, etcd] = await Promise.all([startUserManager(), startEtcd()]);
     const directory = mkdtempSync(join(manager.scratch, 'd-'));
     const daemon = new TestDaemon({ directory, env: manager.env });

@@ -16,7 +16,7 @@ const containerHostsPath = ['containers', 'storage', /-containers$/, /^/, 'userd
  * Sets musterd's lines in the hosts file and in podman's copies. A file that fails does not hold up
  * the others.
  * @param run - the directory below which podman has its copies; null to skip them
- * @param rootHosts - see `treeRootHostsPath`
+ * @param rootHosts - see `bundleRootHostsPath`
  * @returns the first problem, as a message for people, or null
  */
 export async function updateHostsFiles(
@@ -60,7 +60,7 @@ export async function removeNamesFromHostsFiles(config: Config): Promise<string 
   return problem;
 }
 
-/** Returns the hosts file for units whose root directory is a tree. The agent creates it. */
+/** Returns the hosts file for units whose root directory is a bundle. The agent creates it. */
 export function bundleRootHostsPath({ runtime }: Config): string {
   return join(runtime, 'hosts');
 }

@@ -18,7 +18,7 @@ export const [minute, hour, day] = [60_000, 3600_000, 24 * 3600_000];
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
-/** Returns a tree with a file of each size. Files with the same name and place are equal. */
+/** Returns a bundle with a file of each size. Files with the same name and place are equal. */
 export function bundleOf(name: string, sizes: readonly number[] = [1000]): Manifest {
   const files = sizes.map((size, i) => {
     const sha256 = createHash('sha256').update(`${name} ${i}`).digest('hex');
@@ -27,7 +27,10 @@ export function bundleOf(name: string, sizes: readonly number[] = [1000]): Manif
   return makeManifest([{ type: 'folder', path: '' }, ...files]);
 }
 
-/** Machines that run `LocalTreeManager` on stores and an etcd in memory. Leases end only on request. */
+/**
+ * Machines that run `LocalBundleManager` on stores and an etcd in memory. Leases end only on
+ * request.
+ */
 export class BundleCluster {
   readonly clock = new VirtualClock({ turns: 1 });
   readonly etcd = new MemoryStore();
@@ -35,7 +38,7 @@ export class BundleCluster {
   /** Each stream that was sent, as `from>to`, with the files that it was asked for. */
   readonly streams: { route: string; selection: FileSelection }[] = [];
 
-  /** @param trees - are on its disk before musterd starts */
+  /** @param bundles - are on its disk before musterd starts */
   async add(id: string, ...bundles: readonly Manifest[]): Promise<BundleMachine> {
     const machine = new BundleMachine(this, id);
     this.machines.set(id, machine);
@@ -64,7 +67,7 @@ export class BundleCluster {
     return this.streams.map(({ route }) => route);
   }
 
-  /** Lets each machine look at its trees once, `ms` later by the wall clock. */
+  /** Lets each machine look at its bundles once, `ms` later by the wall clock. */
   async survey(ms = 0): Promise<void> {
     this.clock.setWallClock(ms);
     await this.clock.jump(hour);
@@ -161,7 +164,7 @@ export class BundleMachine {
     this.#process = null;
   }
 
-  /** Asks for a tree. `end` becomes `whole`, or the code of the error. */
+  /** Asks for a bundle. `end` becomes `whole`, or the code of the error. */
   provide({ digest }: Manifest, signal = new AbortController().signal) {
     const seen = { end: 'waits', message: '', bytes: 0 };
     void this.process.bundles

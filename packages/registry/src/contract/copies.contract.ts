@@ -8,7 +8,7 @@ const [one, two] = ['1'.repeat(64), '2'.repeat(64)];
 const bundle = JSON.stringify({ bytes: 5, files: 1, isSafe: true, downloads: [] });
 const options = () => ({ ttlSeconds: 4, leaseStore: new MemoryLeaseStore() });
 
-/** Tests a machine's records about trees. Every implementation of the store has to pass. */
+/** Tests a machine's records about bundles. Every implementation of the store has to pass. */
 export function describeCopiesContract(name: string, make: () => Promise<StoreFixture>): void {
   describe(`${name}: the copies of trees`, () => {
     let fixture: StoreFixture;
@@ -28,7 +28,7 @@ export function describeCopiesContract(name: string, make: () => Promise<StoreFi
 
     afterEach(() => fixture.close());
 
-    test('keepers and trees are watched, and a record that does not parse is reported', async () => {
+    test('replicas and bundles are watched, and a record that does not parse is reported', async () => {
       await keep('a');
       await fixture.put(`tree/${one}`, bundle);
       await until('the tree', () => b.copies.snapshot().bundles.has(one));

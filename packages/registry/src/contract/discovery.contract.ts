@@ -13,7 +13,7 @@ function addressOn(machine: string): Omit<Address, 'modRevision'> {
   return { unit, machine, ip: '10.0.0.1', hostname: machine, ports, isUp: true };
 }
 
-/** Tests addresses, homes and credentials. Every implementation of the store has to pass. */
+/** Tests addresses, pins and credentials. Every implementation of the store has to pass. */
 export function describeDiscoveryContract(name: string, make: () => Promise<StoreFixture>): void {
   describe(`${name}: addresses, homes and credentials`, () => {
     let fixture: StoreFixture;
@@ -86,7 +86,7 @@ export function describeDiscoveryContract(name: string, make: () => Promise<Stor
       await expect(b.units.credentials.read('key')).rejects.toThrow(StoreUntrustedError);
     });
 
-    test('a home is written with the assignment, and refuses what was decided without it', async () => {
+    test('a pin is written with the assignment, and refuses what was decided without it', async () => {
       const leadership = await lead();
       const view = await b.units.cluster();
       const pin = { machine: 'a', hostname: 'node-a' };
@@ -105,7 +105,7 @@ export function describeDiscoveryContract(name: string, make: () => Promise<Stor
       expect(await leadership.commit([{ ...late, pin }])).toEqual(['conflict']);
     });
 
-    test('more homes are written than fit into one transaction', async () => {
+    test('more pins are written than fit into one transaction', async () => {
       const view = await b.units.cluster();
       const write = { pin: { machine: 'a' }, expect: 0, placementRevision: 0 };
       const pins = Array.from({ length: 200 }, (_, i) => ({ ...write, unit: `${i}.service` }));

@@ -26,14 +26,14 @@ interface CopyRegistryOptions extends StoreContext {
 const keysPerTxn = 100;
 const pageSize = 1000;
 const machinesPerStep = 32;
-/** A timed-out write may still arrive, so the announced trees are checked again this often. */
+/** A timed-out write may still arrive, so the announced bundles are checked again this often. */
 const recheckMs = 5 * 60_000;
 
-/** Records in etcd which trees this machine has, and finds other machines that have a tree. */
+/** Records in etcd which bundles this machine has, and finds other machines that have a bundle. */
 export class EtcdBundleCopyRegistry implements BundleCopyRegistry {
   readonly #options: CopyRegistryOptions;
   #hasHadBundles = false;
-  /** Caches which trees etcd lists for this machine. Null if that has to be read again. */
+  /** Caches which bundles etcd lists for this machine. Null if that has to be read again. */
   #announced: { lease: string; digests: string; until: number } | null = null;
 
   constructor(options: CopyRegistryOptions) {

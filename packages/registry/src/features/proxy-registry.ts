@@ -23,9 +23,11 @@ interface ProxyRegistryOptions extends StoreContext {
 type OwnKeys = Map<string, Pick<StoredKey, 'value' | 'lease' | 'modRevision'>>;
 
 const keysPerTxn = 100;
-/** A timed-out write may still arrive, so an entry machine rereads its keys this often. */
+/** A timed-out write may still arrive, so an ingress machine rereads its keys this often. */
 const recheckMs = 60_000;
-/** After an outage has ended this machine's lease, entry machines get this long to register too. */
+/**
+ * After an outage has ended this machine's lease, ingress machines get this long to register too.
+ */
 const othersReturnMs = 5000;
 
 /** Publishes the state of this machine's proxy, and reads which local ports the proxies use. */
@@ -35,7 +37,7 @@ export class EtcdProxyRegistry implements ProxyRegistry {
   readonly #options: ProxyRegistryOptions;
   /** The keys and values that the last call of `publish` wants to have in etcd. */
   #wanted: ReadonlyMap<string, string> = new Map();
-  /** Caches the keys of this entry machine in etcd. Null if they have to be read again. */
+  /** Caches the keys of this ingress machine in etcd. Null if they have to be read again. */
   #known: { stored: OwnKeys; lease: string; until: number } | null = null;
   readonly #writing = new Mutex();
   /** Until this monotonic time in ms, a running proxy may not have restored its records. */

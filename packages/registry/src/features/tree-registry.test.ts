@@ -16,7 +16,7 @@ beforeEach(() => {
 });
 afterEach(() => cluster.close());
 
-test('a text is not stored if its tree is removed between the read and the write', async () => {
+test('a text is not stored if its bundle is removed between the read and the write', async () => {
   await cluster.units.bundles.note(bundle);
   const store = cluster.store.connect('test');
   const registry = new EtcdBundleRegistry({
@@ -41,7 +41,7 @@ test('a text is not stored if its tree is removed between the read and the write
   expect([await cluster.fileHashes(), cluster.store.value(keys.tree(digest))]).toEqual([[], null]);
 });
 
-test('a tree is marked as safe only if its record has not changed or gone', async () => {
+test('a bundle is marked as safe only if its record has not changed or gone', async () => {
   const { bundles } = cluster.units;
   const old = await bundles.note({ ...bundle, isSafe: false });
   await cluster.store.connect('leader').txn({ success: [remove(keys.tree(digest))] });

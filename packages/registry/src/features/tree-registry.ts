@@ -77,8 +77,8 @@ export class EtcdBundleRegistry implements BundleRegistry {
       );
       const safe = new Set(bundles.filter(({ isSafe }) => isSafe).map(({ digest }) => digest));
       if (safe.size < digests.length) return digests.filter((digest) => !safe.has(digest));
-      // A stored unit file already protects its trees from removal. Only new files rewrite the tree
-      // records, so that the instances of one template do not conflict.
+      // A stored unit file already protects its bundles from removal. Only new files rewrite the
+      // bundle records, so that the instances of one template do not conflict.
       const fresh = new Set(texts.flatMap((each) => (found.has(each.key) ? [] : each.digests)));
       const held = bundles.filter(({ digest }) => fresh.has(digest));
       const nonce = newNonce();
@@ -96,19 +96,21 @@ export class EtcdBundleRegistry implements BundleRegistry {
   }
 }
 
-/** Parses a tree's record. A malformed one counts as missing, so the next upload replaces it. */
+/** Parses a bundle's record. A malformed one counts as missing, so the next upload replaces it. */
 function bundleIn(digest: Digest, stored: StoredKey | undefined): Bundle | null {
   return recordOrNull(stored && parseBundle(digest, stored));
 }
 
-/** Groups unit files so that each group fits into one transaction with the records of its trees. */
+/**
+ * Groups unit files so that each group fits into one transaction with the records of its bundles.
+ */
 function inTransactions(texts: readonly Text[]): Text[][] {
   const groups: { texts: Text[]; keys: Set<string>; bytes: number }[] = [];
   for (const each of texts) {
     const bytes = Buffer.byteLength(each.text);
     const keys = [each.key, ...each.digests];
     let group = groups.at(-1);
-    // Half of the bytes are reserved for the tree records, and one compare for the fence.
+    // Half of the bytes are reserved for the bundle records, and one compare for the fence.
     if (
       group === undefined ||
       group.bytes + bytes > etcdTxnLimits.maxBytes / 2 ||

@@ -26,7 +26,7 @@ export function placementWrite(
   const nonce = `${fence}.${newNonce()}`;
   const key = keys.placement(unit);
   const ops: (Put | Delete)[] = [
-    // A sticky unit's home comes first, so that no part of a split write assigns it without one.
+    // A sticky unit's pin comes first, so that no part of a split write assigns it without one.
     ...(pin === undefined ? [] : [putOrRemovePin(keys.home(unit), pin, nonce)]),
     ...(runs === undefined ? [] : [put(keys.runs(unit), encodeRuns(runs, nonce))]),
     ...change.assign.map((assignment): Put => {
@@ -80,8 +80,8 @@ export function splitLargeWrite(
   keys: EtcdKeyBuilder,
   { expect, ops, nonce, audit = [] }: ConditionalWrite,
 ): ConditionalWrite[] {
-  // Besides its machines, each part compares the leader, the unit, the placement, the home, the
-  // runs, the rolling change and the last cordon.
+  // Besides its machines, each part compares the leader, the unit, the placement, the pin, the
+  // runs, the rolling update and the last cordon.
   const size = etcdTxnLimits.maxOps - 7;
   return inChunks(ops, size).map((some) => {
     const removed = new Set(some.flatMap(({ type, key }) => (type === 'delete' ? [key] : [])));

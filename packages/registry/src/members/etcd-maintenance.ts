@@ -66,7 +66,7 @@ export class EtcdMaintenance {
     }
   }
 
-  /** If this member is etcd's leader, transfers that role to `heir`, which avoids an election. */
+  /** If this member is etcd's leader, transfers that role to `nextLeader` without an election. */
   async resign(endpoint: string, nextLeader: string): Promise<void> {
     const { id, leader } = await this.status(endpoint);
     if (leader !== id) return;

@@ -92,7 +92,7 @@ export class MemberDataReader {
     return hash.digest('hex');
   }
 
-  /** Returns the digests of all trees that have a record. */
+  /** Returns the digests of all bundles that have a record. */
   async bundles(): Promise<Digest[]> {
     const digests: Digest[] = [];
     for await (const { key } of this.#read(this.#keys.range('tree'), 'keys')) {
@@ -103,7 +103,7 @@ export class MemberDataReader {
   }
 
   /**
-   * Maps each of these trees that a stored unit file names to the units that have such a file, or
+   * Maps each of these bundles that a stored unit file names to the units that have such a file, or
    * are assigned with one. It reads all unit files and units, which is slow.
    */
   async usersOf(digests: readonly Digest[]): Promise<ReadonlyMap<Digest, ReadonlySet<string>>> {

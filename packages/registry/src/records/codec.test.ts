@@ -336,7 +336,7 @@ test.each([
   ['', 'launched-files'],
   ['Once=yes\n', 'launched-files-once'],
 ])(
-  'records of a unit with trees and "%s" have a state that older versions refuse',
+  'records of a unit with bundles and "%s" have a state that older versions refuse',
   (more, word) => {
     const file = `[Service]\nType=oneshot\nExecStart=/a\n\n[X-Fleet]\nFiles=a:/a\n${more}\n[X-Files]\nTree=sha256:${'a'.repeat(64)}:/a\n`;
     const launched = { desiredState: 'launched' } as const;

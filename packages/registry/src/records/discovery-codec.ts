@@ -40,7 +40,7 @@ const pinCodec = namedCodec<StickyPin, 'unit'>('unit', {
 
 export const parsePin = pinCodec.parse;
 
-/** Returns the operation that stores a home, or removes the record if `home` is null. */
+/** Returns the operation that stores a pin, or removes the record if `pin` is null. */
 export function putOrRemovePin(
   key: string,
   pin: StickyPinFields | null,

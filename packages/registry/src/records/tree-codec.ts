@@ -16,7 +16,7 @@ export const { encode: encodeBundleReplicas, parse: parseBundleReplicas } =
     machines: field.texts,
   });
 
-/** Parses the record that a machine has a tree. The key has all data, so the value is ignored. */
+/** Parses the record that a machine has a bundle. The key has all data, so the value is ignored. */
 export function parseBundleCopy(
   { machine, digest }: Pick<BundleCopyRecord, 'machine' | 'digest'>,
   { modRevision }: StoredKey,

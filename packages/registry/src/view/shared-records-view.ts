@@ -29,10 +29,10 @@ import type { InformerOptions, WatchContext } from './informer.ts';
 const checkDelayMsPerAddress = 10;
 
 /**
- * Watches all addresses, credentials, homes, keepers and trees for one machine. It is separate from
- * the agent's watch, so that changes on other machines do not wake the agent. The hosts of routes
- * have a watch of their own, which only entry machines open. So have the limits of projects and the
- * machines, for network isolation.
+ * Watches all addresses, credentials, pins, bundles and their replicas for one machine. It is
+ * separate from the agent's watch, so that changes on other machines do not wake the agent. The
+ * hosts of routes have a watch of their own, which only ingress machines open. So have the limits
+ * of projects and the machines, for network isolation.
  */
 export class SharedRecordsView {
   readonly #addresses = new RecordSet<Address>();
@@ -49,7 +49,7 @@ export class SharedRecordsView {
   readonly addresses: WatchedRecords<Address>;
   readonly credentials: WatchedRecords<Credential>;
   readonly pins: WatchedRecords<StickyPin>;
-  /** Holds at most one record, which lists the keepers. */
+  /** Holds at most one record, which lists the bundle replicas. */
   readonly bundleReplicas: WatchedRecords<BundleReplicas>;
   readonly bundles: WatchedRecords<Bundle>;
   readonly routes: WatchedRecords<RouteHost>;

@@ -36,7 +36,7 @@ function crash(label: string, upMs: number, more: Partial<Crash> = {}): void {
 }
 
 describe('the record of a change', () => {
-  test('has the good files from before the first turn until the last instance is proven', () => {
+  test('has the last healthy versions from before the first turn until the last instance is available', () => {
     begin('');
     const lastHealthy = cluster.units.get(first)?.hash;
     const { changeWrites, changes } = roll('v2').plan();
@@ -47,7 +47,7 @@ describe('the record of a change', () => {
     expect(cluster.run(2_000).changes.size).toBe(0);
   });
 
-  test('keeps the text of a good file that no assignment has', () => {
+  test('keeps the text of a last healthy version that no assignment has', () => {
     begin('', ['app.service']);
     roll('broken').run(1_000);
     const fileRevisions = new Map([...cluster.files.keys()].map((hash) => [hash, 1]));
@@ -61,7 +61,7 @@ describe('the record of a change', () => {
     expect(cluster.changes.size).toBe(0);
   });
 
-  test('has no good file if the old one never worked', () => {
+  test('has no last healthy version if the old one never worked', () => {
     begin(checked, []);
     names = web;
     for (const name of web) cluster.file(name, versionOf('broken', checked));
@@ -112,7 +112,7 @@ describe('a crash', () => {
     expect(cluster.run(10_000).versions()).toEqual(['v2', 'v2', 'v2', 'v2']);
   });
 
-  test('of an instance that was proven stops the others for 10 minutes, also after a restart', () => {
+  test('of an instance that was available stops the others for 10 minutes, also after a restart', () => {
     begin('');
     roll('v2').run(2_500);
     crash('web@1 v2', 3_000);
@@ -140,7 +140,7 @@ describe.each(['', `${checked}\nRollback=no`])('after a failure with %j', (optio
     roll('broken').run(1_000).given.length = 0;
   });
 
-  test('an added instance gets the last good file', () => {
+  test('an added instance gets the last healthy version', () => {
     cluster.file('web@5.service', versionOf('broken', options)).byHand('web@5.service', 'launched');
     expect(cluster.run(5_000).given).toEqual(['web@5 v1']);
   });
@@ -178,7 +178,7 @@ describe.each(['', `${checked}\nRollback=no`])('after a failure with %j', (optio
     expect(cluster.given).toEqual(options === '' ? ['web@2 broken'] : []);
   });
 
-  test('a correction takes over, and the good file stays through a bad one', () => {
+  test('a correction takes over, and the last healthy version stays through a bad one', () => {
     roll('broken', 'b', `${options}\nAvoidUnits=x.service`).run(1_000);
     cluster.file('web@5.service', cluster.files.get(cluster.units.get(last)?.hash ?? '') ?? '');
     cluster.byHand('web@5.service', 'launched').run(1_000);
@@ -215,7 +215,7 @@ test.each([
   expect(failures()).toHaveLength(1);
 });
 
-test('an instance that was stopped before the failure starts with the good file', () => {
+test('an instance that was stopped before the failure starts with the last healthy version', () => {
   begin('');
   roll('broken');
   cluster.file(last, versionOf('broken'), 'loaded').run(1_000);
@@ -264,7 +264,7 @@ describe('a rollback', () => {
     expect(cluster.run(1_000).versions()).toEqual(['v1', 'v1', 'v1', 'v1']);
   });
 
-  test('is the last thing that happens if the good file fails as well', () => {
+  test('is the last thing that happens if the last healthy version fails as well', () => {
     begin(checked);
     roll('sick').run(500);
     cluster.reports.set('web@1 v1', unhealthy);
@@ -324,7 +324,7 @@ describe('a global unit', () => {
     expect(cluster.plan(false)).toMatchObject({ changes: [], changeWrites: [] });
   });
 
-  test('is not continued by a power cut of its failed copy; a new machine gets the good file', () => {
+  test('is not continued by a power cut of its failed copy; a new machine gets the last healthy version', () => {
     begin('Global=true', firewall);
     roll('broken').run(1_000).lose('m1').machine('m5').run(30_000);
     expect(cluster.versions()).toEqual(['broken', 'v1', 'v1', 'v1', 'v1']);

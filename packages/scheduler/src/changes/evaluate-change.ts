@@ -39,7 +39,7 @@ import { workloadOf } from '../model/workload.ts';
 import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
 import { markForRollback, mayRollBack } from './rollbacks.ts';
 
-/** The status of the rolling change of one template or unit, before this plan gives turns. */
+/** The status of the rolling update of one template or unit, before this plan gives turns. */
 export interface RollingUpdateStatus {
   readonly record: RollingUpdateFields;
   /** Whether all copies on machines with an agent are updated, and at least one is available. */
@@ -55,7 +55,7 @@ type LastHealthyVersions = RollingUpdate['lastHealthy'];
 /** The most forgiven crashes to store. The oldest are of invocations that no state mentions. */
 const maxForgiven = 64;
 
-/** Evaluates one rolling change. `stored` is null if the change is only beginning. */
+/** Evaluates one rolling update. `stored` is null if the change is only beginning. */
 export function evaluateRollingUpdate(
   plan: PlanState,
   name: string,
@@ -94,7 +94,7 @@ export function evaluateRollingUpdate(
 
 /**
  * Removes completed requests from a record that a failure keeps alive, possibly for months. Their
- * files become the last good ones, as does a working file that was forced on an instance.
+ * files become the last healthy ones, as does a working file that was forced on an instance.
  */
 function withoutCompleted(
   plan: PlanState,
@@ -248,7 +248,7 @@ function withFaults(
     const found = record.requests.find(({ id }) => id === rolling?.id);
     if (found === undefined || findBlockingFailure(failures, unit) !== null) return;
     const { stage: _stage, ...request } = found;
-    // An instance never fails the last good file, so that a rollback to it stays possible.
+    // An instance never fails the last healthy version, so that a rollback to it stays possible.
     if (!isOfSurge && request.isRestart !== true && record.lastHealthy.get(name) === hash) return;
     failures = [...failures, { ...request, hash, unit: name, machine, ...fault, rolledBack: [] }];
   };

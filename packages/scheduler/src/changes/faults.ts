@@ -10,14 +10,14 @@ import type { Assignment, ChangeFailure, Crash, Requirements } from '@muster/cor
 import { conditionOn, hasFailedOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 
-/** Describes how a copy has failed a rolling change. */
+/** Describes how a copy has failed a rolling update. */
 export type ChangeFault = Pick<ChangeFailure, 'code' | 'reason' | 'invocationId'>;
 
 export function requirementsOf({ snapshot }: Model, { unit, hash }: Assignment): Requirements {
   return unitFactsIn(snapshot, unit, hash).requirements;
 }
 
-/** Returns how an updated copy has failed the rolling change, or null if it has not so far. */
+/** Returns how an updated copy has failed the rolling update, or null if it has not so far. */
 export function rollingUpdateFaultOf(model: Model, copy: Assignment): ChangeFault | null {
   const { unit, machine } = copy;
   const state = upToDateState(model, unit, machine);
@@ -51,7 +51,7 @@ export function crashFaultOf(model: Model, copy: Assignment): ChangeFault | null
   return { code: isLate ? 'crashed' : 'failed', reason, invocationId };
 }
 
-/** Returns the copy's last crash, unless it was forgiven or predates the current rolling change. */
+/** Returns the copy's last crash, unless it was forgiven or predates the current rolling update. */
 export function crashDuringChange(model: Model, copy: Assignment): Crash | null {
   const crash = upToDateState(model, copy.unit, copy.machine)?.crash;
   const change = rollingUpdateOf(model.snapshot, withoutSurgePrefix(copy.unit));

@@ -19,11 +19,11 @@ import { evaluateRollingUpdate } from './evaluate-change.ts';
 import type { RollingUpdateStatus } from './evaluate-change.ts';
 import { copiesRestartedWith, markForRollback } from './rollbacks.ts';
 
-/** The evaluations of rolling changes, by the name of the template or unit. */
+/** The evaluations of rolling updates, by the name of the template or unit. */
 type StatusByName = ReadonlyMap<string, RollingUpdateStatus>;
 
 /**
- * Evaluates the rolling changes that are in progress or about to begin. It has to run before moves
+ * Evaluates the rolling updates that are in progress or about to begin. It has to run before moves
  * and turns are decided, and `planChangeRecordWrites` after them.
  */
 export function evaluateRollingUpdates(plan: PlanState): StatusByName {
@@ -143,7 +143,7 @@ export function planChangeRecordWrites(
   return { changeWrites: writes, findsFailure };
 }
 
-/** Compares `good` by identity, because that map is replaced only when it changes. */
+/** Compares `lastHealthy` by identity, because that map is replaced only when it changes. */
 function isSame(stored: RollingUpdate | null, next: RollingUpdateFields | null): boolean {
   if (stored === null || next === null) return stored === next;
   const textOf = ({ requests, failures, trials, forgiven }: RollingUpdateFields): string =>

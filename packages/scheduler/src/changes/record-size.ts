@@ -6,8 +6,9 @@ const maxListBytes = 600_000;
 const entryBytes = 64;
 
 /**
- * Truncates `good` and `rolledBack` beyond about 7,500 instances. An instance without an entry in
- * `good` uses that of another one. A copy that is not in `rolledBack` is not rolled back.
+ * Truncates `lastHealthy` and `rolledBack` beyond about 7,500 instances. An instance without an
+ * entry in `lastHealthy` uses that of another one. A copy that is not in `rolledBack` is not rolled
+ * back.
  */
 export function truncateChangeRecord(record: RollingUpdateFields): RollingUpdateFields {
   const lastHealthy = [...record.lastHealthy].filter(takesUpToLimit(([unit]) => unit));

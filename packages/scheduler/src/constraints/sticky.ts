@@ -14,7 +14,7 @@ export const stickyConstraint: Constraint = {
     if (pin === null || requestedMoveTarget(snapshot, unit.name, pin) === id) return null;
     return { reason: describeDataLocation(snapshot, unit.name, pin) };
   },
-  // A user has given the unit another home while this machine was absent.
+  // A user has given the unit another pin while this machine was absent.
   evict: ({ name, requirements }, { id }, { snapshot }) => {
     const pin = requirements.isSticky ? snapshot.pins.get(name)?.machine : undefined;
     return pin === undefined || pin === id ? null : describeDataLocation(snapshot, name, pin);
@@ -50,7 +50,7 @@ function predecessorRefusal(
 
 /**
  * Returns the machine with the data of a sticky unit, or null if any machine may take the unit. A
- * unit that has just become sticky has no home record yet, so its assigned machine counts. Without
+ * unit that has just become sticky has no pin record yet, so its assigned machine counts. Without
  * either, as in a new cluster on the same machines, their notes count.
  */
 export function stickyPinOf(snapshot: ClusterSnapshot, unit: UnitSpec): string | null {

@@ -165,7 +165,7 @@ function withUserMove(model: Model, route: Pick<RequestedMove, 'units' | 'from' 
   return { ...model, snapshot: { ...model.snapshot, moves: { moves: [move], modRevision: 0 } } };
 }
 
-/** Explains what each unit in a rolling change waits for. Mutates the model. */
+/** Explains what each unit in a rolling update waits for. Mutates the model. */
 export function explainTurns(
   model: Model,
   names: readonly string[],

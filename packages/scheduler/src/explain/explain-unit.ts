@@ -122,7 +122,8 @@ export function assignmentVerdicts(outcome: DryRun, name: string): PlacementVerd
   const { model, plan, changes, unplaced } = outcome;
   const { snapshot } = model;
   const change = changes.get(name) ?? null;
-  // Ignore the successor assignment of a renamed unit, because its home may still refuse it.
+  // Ignore the successor assignment of a renamed unit, because its pinned machine may still refuse
+  // it.
   const isRenamed = previousDataOwners(snapshot, name).length > 0;
   const copies = [...(snapshot.assignments.get(name) ?? [])];
   const current = new Map(copies.filter(([, { role }]) => !isRenamed || role !== 'successor'));
@@ -221,7 +222,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
   if (spec !== null) notes.push(...wayNotes(model, spec, holders));
   const pin = spec && stickyPinOf(snapshot, spec);
   if (pin !== null && !model.hosts.has(pin)) {
-    // Forgetting a machine removes the record of a home, but not another machine's note of it.
+    // Forgetting a machine removes a pin, but not another machine's note of it.
     const witness = [...snapshot.machines.values()].find((machine) =>
       machine.notes?.homes.some((note) => note.unit === unit.name && note.machine === pin),
     );
@@ -246,7 +247,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
   return notes;
 }
 
-/** Says how a rolling change would restart a copy that is up. */
+/** Says how a rolling update would restart a copy that is up. */
 function wayNotes(model: Model, spec: UnitSpec, [holder]: readonly PlacementVerdict[]): string[] {
   const host = holder && model.hosts.get(holder.machine);
   if (host === undefined || !isRunning(model, spec.name, host.id)) return [];

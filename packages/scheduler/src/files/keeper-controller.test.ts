@@ -85,7 +85,7 @@ test('only a machine that is alone needs no TCP address', async () => {
 });
 
 test.each<Partial<Machine>>([{ lacksRoomForTrees: true }, { isRetiring: true }])(
-  'a keeper with %j stays until there is a better one',
+  'a replica with %j stays until there is a better one',
   async (facts) => {
     const { join, after } = scene([2, 3, 4]);
     await after();
@@ -97,7 +97,7 @@ test.each<Partial<Machine>>([{ lacksRoomForTrees: true }, { isRetiring: true }])
   },
 );
 
-test('a lost keeper is replaced at once, a forgotten one dropped, and one that reboots kept', async () => {
+test('a lost replica is replaced at once, a forgotten one dropped, and one that reboots kept', async () => {
   const { after, lose } = scene([1, 2, 3, 4]);
   await after();
   lose('m4', { hasShutDown: true });
@@ -122,7 +122,7 @@ test('an absence counts for ten minutes in which etcd answers', async () => {
   expect(await after(minute)).toBe('m1 m2 m3');
 });
 
-test("with muster's own etcd, all present servers are keepers, and no worker", async () => {
+test("with muster's own etcd, all present servers are replicas, and no worker", async () => {
   let servers: readonly string[] | null = null;
   const { cluster, join, after } = scene([1, 2, 3, 4, 9], { servers: () => servers });
   expect(await after(minute)).toBe('');

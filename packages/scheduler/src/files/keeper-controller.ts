@@ -20,13 +20,15 @@ interface Parts
 }
 
 export interface BundleReplicaPlan {
-  /** The new list of keepers. Null if the record is unchanged. */
+  /** The new list of replicas. Null if the record is unchanged. */
   readonly write: { readonly machines: readonly string[]; readonly expect: Revision } | null;
   /** When to decide again even if no record changes, in boot-clock ms. Null if there is no need. */
   readonly wakeAt: number | null;
 }
 
-/** A keeper is replaced after this long an absence. A reboot is shorter, and causes no transfer. */
+/**
+ * A replica is replaced after this long an absence. A reboot is shorter, and causes no transfer.
+ */
 const maxAbsenceMs = 10 * 60_000;
 const retryMs = 1_000;
 
@@ -95,19 +97,19 @@ export class BundleReplicaController {
   }
 }
 
-/** The number of keepers with an external etcd. With a managed one, all servers are keepers. */
+/** The number of replicas with an external etcd. With a managed one, all servers are replicas. */
 const wanted = 3;
 
 interface ReplicaInput {
   readonly snapshot: Pick<ClusterSnapshot, 'bundleReplicas' | 'machines' | 'losses'>;
   /** The ids of the servers of muster's own etcd. Null if etcd is external. */
   readonly servers: readonly string[] | null;
-  /** The keepers that have been absent for too long. */
+  /** The replicas that have been absent for too long. */
   readonly overdue: ReadonlySet<string>;
 }
 
 /**
- * Returns the sorted ids of the machines that are to hold every tree. Working keepers are never
+ * Returns the sorted ids of the machines that are to hold every bundle. Working replicas are never
  * replaced, because a new one has to fetch everything.
  */
 function chooseReplicas(input: ReplicaInput): string[] {
@@ -144,7 +146,7 @@ function chooseReplicas(input: ReplicaInput): string[] {
     .filter(({ id }) => !current.includes(id))
     .sort(byLargestDisk)
     .map(({ id }) => id);
-  // A machine that is full still has most trees, so it is better than no keeper.
+  // A machine that is full still has most bundles, so it is better than no replica.
   const ranked = new Set([...fit, ...others.filter(isFit), ...staying, ...others]);
   return [...ranked].slice(0, wanted).sort();
 }

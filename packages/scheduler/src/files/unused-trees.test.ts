@@ -47,13 +47,13 @@ test('the hour begins again when the record is written', () => {
   expect([dueAt(30), dueAt(30.9), dueAt(31)]).toEqual([[], [], ['a@2']]);
 });
 
-test('a tree waits a day for its second copy', () => {
+test('a bundle waits a day for its second copy', () => {
   const { write, dueAt } = scene();
   write('a', false);
   expect([dueAt(0), dueAt(23), dueAt(24)]).toEqual([[], [], ['a@1']]);
 });
 
-test('the first tree of an upload stays while others arrive, but only for a day', () => {
+test('the first bundle of an upload stays while others arrive, but only for a day', () => {
   const { write, dueAt } = scene();
   write('a');
   for (let hours = 0; hours < 24; hours += 0.5) {

@@ -3,20 +3,21 @@ import { bundlesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 
 const unusedMs = 3_600_000;
-/** How long an unreferenced tree is kept at most while its upload may still be in progress. */
+/** How long an unreferenced bundle is kept at most while its upload may still be in progress. */
 const maxUploadMs = 24 * 3_600_000;
 
-/** Tracks since when no stored unit file has referred to each tree, for one term of a leader. */
+/** Tracks since when no stored unit file has referred to each bundle, for one term of a leader. */
 export class UnusedBundleTracker {
   #unused: ReadonlyMap<Digest, { readonly revision: Revision; readonly since: number }> = new Map();
   /** The revision of the previous snapshot. */
   #seen: Revision = Infinity;
-  /** When an unreferenced tree was last written, in boot-clock ms. */
+  /** When an unreferenced bundle was last written, in boot-clock ms. */
   #uploadedAt = -Infinity;
 
   /**
-   * Returns the tree records to remove, with their mod revisions. musterctl uploads the trees first
-   * and the unit files last, so a tree is kept longer while others arrive or it is not replicated.
+   * Returns the bundle records to remove, with their mod revisions. musterctl uploads the bundles
+   * first and the unit files last, so a bundle is kept longer while others arrive or it is not
+   * replicated.
    * @param snapshot - must have no unreadable record
    * @param now - boot-clock ms
    */

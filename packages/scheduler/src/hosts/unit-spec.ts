@@ -3,7 +3,7 @@ import type { Glob, RequestedCredential, ReachablePort, Requirements } from '@mu
 /** A unit with its parsed file, reduced to what the scheduler needs. */
 export interface UnitSpec {
   readonly name: string;
-  /** The hash of the parsed unit file. During a rolling change it may be the old file. */
+  /** The hash of the parsed unit file. During a rolling update it may be the old file. */
   readonly hash: string;
   /** The age of the unit. Of two units that cannot share a machine, the older one stays. */
   readonly createRevision: number;

@@ -53,8 +53,8 @@ export function unusedUnitFiles(
 }
 
 /**
- * Removes unit files that no record refers to and trees that no unit file names, and compacts etcd.
- * If any record cannot be read, nothing is removed, because that record may refer to it.
+ * Removes unit files that no record refers to and bundles that no unit file names, and compacts
+ * etcd. If any record cannot be read, nothing is removed, because that record may refer to it.
  * Nor is anything removed during the hold after a restore.
  */
 export class GarbageCollector {

@@ -177,11 +177,12 @@ export class LeaderTerm {
     this.#shared.report.log(plan);
     if (signal.aborted) return;
 
-    // Keepers come first, because ending a loss removes the record that says why one is replaced.
+    // Bundle replicas come first, because ending a loss removes the record that says why one is
+    // replaced.
     await this.#bundleReplicas.write(decided.bundleReplicas);
     await writeBrakeAndLosses(context, brake, decided.endedLosses, revisions.brake);
     await this.#timers.write(decided.timers);
-    // The plan depends on the records of rolling changes and moves, so it is dropped without them.
+    // The plan depends on the records of rolling updates and moves, so it is dropped without them.
     if (!(await writeRollingUpdates(context, plan)) || plan.findsFailure) return this.#loop.kick();
     await this.#restores.write(releases);
     if (decided.surges.writes.length > 0) await this.#surges.write(decided.surges.writes);

@@ -18,7 +18,7 @@ import type { CredentialVerdict } from '../turns/credential-trials.ts';
 import type { Model } from '../model/model.ts';
 
 /**
- * Writes the records of rolling changes, and waits until the snapshot contains them.
+ * Writes the records of rolling updates, and waits until the snapshot contains them.
  * @returns false after a conflict, or if another daemon leads
  */
 export async function writeRollingUpdates(
@@ -46,7 +46,7 @@ export async function writeRollingUpdates(
 }
 
 /**
- * Makes each change conditional on the record of its rolling change being unchanged.
+ * Makes each change conditional on the record of its rolling update being unchanged.
  * @param snapshot - has to contain the records that this pass has written
  */
 export function guardByRollingUpdates(
@@ -61,7 +61,7 @@ export function guardByRollingUpdates(
   });
 }
 
-/** Like `writeRollingChanges`, but for the tasks of machines and the `moves` record. */
+/** Like `writeRollingUpdates`, but for the tasks of machines and the `moves` record. */
 export async function writeMoves(
   context: TermContext,
   { moves, maintenance }: MoveRecordWrites,
@@ -87,7 +87,7 @@ export async function writeMoves(
   return true;
 }
 
-/** Like `writeRollingChanges`, but for the `rebalance` record at the revision `expect`. */
+/** Like `writeRollingUpdates`, but for the `rebalance` record at the revision `expect`. */
 export async function writeRebalanceRecord(
   context: TermContext,
   step: RebalanceStep,

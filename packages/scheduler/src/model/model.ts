@@ -30,7 +30,7 @@ export interface Model extends ConstraintContext {
   /** The graph of `MachineOf=`: which units have to share a machine with which others. */
   readonly affinity: Pick<MachineOfGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
   /**
-   * The new specs of units with copies that wait for their turn in a rolling change. `specs` has
+   * The new specs of units with copies that wait for their turn in a rolling update. `specs` has
    * the old ones until then.
    */
   readonly pending: ReadonlyMap<string, UnitSpec>;

@@ -14,7 +14,7 @@ import type { Model } from './model.ts';
 import { readUnitSpec } from './read-unit-spec.ts';
 
 /**
- * Returns the unit with the hash of the file that its copies have now. During a rolling change,
+ * Returns the unit with the hash of the file that its copies have now. During a rolling update,
  * that is the old file as long as any copy waits for its turn.
  */
 export function withAssignedFileHash(unit: Unit, records: ClusterSnapshot): Unit {
@@ -31,7 +31,7 @@ export function withAssignedFileHash(unit: Unit, records: ClusterSnapshot): Unit
 
 /**
  * Applies a new `Sticky=yes` before the unit's turn. Otherwise a failover or a drain could start
- * the unit without data on another machine, which would then become its home.
+ * the unit without data on another machine, which would then become its pinned machine.
  */
 export function withNewStickyOption(next: UnitSpec | undefined, present: UnitSpec): UnitSpec {
   const { isSticky, isGlobal } = present.requirements;
@@ -39,7 +39,7 @@ export function withNewStickyOption(next: UnitSpec | undefined, present: UnitSpe
   return { ...present, requirements: { ...present.requirements, isSticky: true } };
 }
 
-/** Whether the unit, or one of its copies, waits for its turn in a rolling change. */
+/** Whether the unit, or one of its copies, waits for its turn in a rolling update. */
 export function hasCopyAwaitingTurn(unit: Unit, records: ClusterSnapshot): boolean {
   if (unit.rolling === undefined || unit.desiredState !== 'launched') return false;
   const copies = copiesOf(unit, records);
@@ -60,7 +60,7 @@ function copiesOf({ name }: Unit, { assignments, machines }: ClusterSnapshot): A
 }
 
 /**
- * Returns the new spec that a move would give the unit in a rolling change. Undefined if there is
+ * Returns the new spec that a move would give the unit in a rolling update. Undefined if there is
  * none, if the change has failed, or if a newer project revision is about to replace it. A
  * move must not bypass a blue-green update either.
  */

@@ -12,7 +12,7 @@ import { holderOf } from '../hosts/unit-status.ts';
 import type { Model } from './model.ts';
 import { needsSurgeCopy } from './rolling-units.ts';
 
-/** One copy in a rolling change, with the record of its unit. */
+/** One copy in a rolling update, with the record of its unit. */
 export interface ChangeMember {
   readonly unit: Unit;
   readonly copy: Assignment;
@@ -20,7 +20,7 @@ export interface ChangeMember {
 
 /** The units and copies that belong to one `change/` record. */
 export interface ChangeMembers {
-  /** The units that have had a rolling change, except the abandoned ones. */
+  /** The units that have had a rolling update, except the abandoned ones. */
   readonly units: readonly Unit[];
   /** The launched copies that wait for their turn. */
   readonly waiting: readonly ChangeMember[];

@@ -165,7 +165,7 @@ function tiedUnits(
   return [first, ...others];
 }
 
-/** Whether `unit` is the new spec of a rolling change, and does not fit its current machine. */
+/** Whether `unit` is the new spec of a rolling update, and does not fit its current machine. */
 function isMisplaced(model: Model, unit: UnitSpec, host: Host): boolean {
   if (model.pending.get(unit.name) !== unit) return false;
   return (evictionReason(model, unit, host) ?? describeMissingResource(unit, host)) !== null;

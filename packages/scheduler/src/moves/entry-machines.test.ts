@@ -43,7 +43,7 @@ test.each<[Partial<Machine>, string]>([
   expect(spec && host && machineMismatch(spec, host)).toContain(reason);
 });
 
-describe('while musterd is stopped on an entry machine', () => {
+describe('while musterd is stopped on an ingress machine', () => {
   const why = 'musterd was stopped on the entry machine m3';
   const frozen = (fleet: string): RoutedCluster =>
     new RoutedCluster()
@@ -86,7 +86,7 @@ describe('while musterd is stopped on an entry machine', () => {
 test.each([
   ['', 2],
   ['MaxUnavailable=100%', 1],
-])('a rolling change of three proxies with "%s" leaves %i up', (more, fewest) => {
+])('a rolling update of three proxies with "%s" leaves %i up', (more, fewest) => {
   const c = new RoutedCluster().run([proxy], checked('v1', `${entry}\n${more}`));
   expect(c.roll([proxy], checked('v2', `${entry}\n${more}`)).fewestServing()).toBe(fewest);
   expect(c.versions()).toEqual(['v2', 'v2', 'v2']);
@@ -101,7 +101,7 @@ test('the only proxy is changed and rebooted', () => {
 test.each([
   [3, ''],
   [2, 'MaxUnavailable=100%'],
-])('of %i entry machines with "%s", none goes down while another reboots', (machines, more) => {
+])('of %i ingress machines with "%s", none goes down while another reboots', (machines, more) => {
   const c = new RoutedCluster(machines).run([proxy], checked('v1', `${entry}\n${more}`));
   expect(rebootBlocker(c)).toBeNull();
   reboot(c, 'm2', 'checking');

@@ -229,7 +229,7 @@ interface Route {
   readonly from: Host;
   readonly to: Host;
   readonly units: readonly UnitSpec[];
-  /** The specs that the units have on the new machine, which are newer in a rolling change. */
+  /** The specs that the units have on the new machine, which are newer in a rolling update. */
   readonly arriving: readonly UnitSpec[];
 }
 
@@ -265,12 +265,12 @@ function isWithData(move: StartedMove | RequestedMove): boolean {
   return 'asker' in move && move.asker.type === 'user' && move.wasDown === true;
 }
 
-/** Whether the move is part of a rolling change, and so gives its units their new file. */
+/** Whether the move is part of a rolling update, and so gives its units their new file. */
 function isRolling(move: StartedMove): move is RequestedMove {
   return 'asker' in move && (move as RequestedMove).asker.type === 'rolling';
 }
 
-/** Whether the move belongs to the units' latest rolling change, not to a superseded one. */
+/** Whether the move belongs to the units' latest rolling update, not to a superseded one. */
 export function isMoveForLatestChange(model: Model, { asker, units }: RequestedMove): boolean {
   if (asker.type !== 'rolling') return false;
   return units.some((unit) => latestChangeRevision(model, unit) === asker.unitRevision);

@@ -37,7 +37,7 @@ type FailedMove = RequestedMove & { readonly failure: string };
 const maxAttempts = 3;
 
 /**
- * Decides which moves begin next for drains and rolling changes, and retries failed moves. It
+ * Decides which moves begin next for drains and rolling updates, and retries failed moves. It
  * depends only on stored records, so any leader can continue.
  * @param model - the stored cluster, which is not changed
  * @param plan - made from that model
@@ -86,7 +86,7 @@ class Mover {
   step(): MoveRecordWrites {
     const { snapshot } = this.#model;
     const before = snapshot.moves?.moves ?? [];
-    // A failed move of a rolling change stays until the unit changes again.
+    // A failed move of a rolling update stays until the unit changes again.
     for (const move of before)
       if (move.isOver === true && isMoveForLatestChange(this.#model, move)) this.#moves.push(move);
     for (const move of snapshot.rebalance?.moves ?? []) this.#slots.take(move);
@@ -112,7 +112,7 @@ class Mover {
       this.#moves.push(failure === undefined ? rest : { ...rest, failure });
       return;
     }
-    // Do not retry for a superseded rolling change: the newer one may need no move at all.
+    // Do not retry for a superseded rolling update: the newer one may need no move at all.
     const isOutdated = move.asker.type === 'rolling' && !isMoveForLatestChange(this.#model, move);
     if (failure !== undefined && !isOutdated) this.#tryAgain({ ...rest, failure });
   }
@@ -133,7 +133,7 @@ class Mover {
     // More moves can fail at once than may start at once. Their old copies run on meanwhile.
     if (from.id === drained && !this.#slots.mayStart()) return this.#postpone(ended);
     const group = this.#groupOf(spec, from, isRolling);
-    // With a health check, the first failure fails the rolling change, as it does in place.
+    // With a health check, the first failure fails the rolling update, as it does in place.
     const isFinal = isRolling && group.some(({ requirements }) => requirements.check !== null);
     const departure =
       !isFinal && failedOn.length < maxAttempts
@@ -172,7 +172,7 @@ class Mover {
     for (const name of units) failed.set(name, failure);
   }
 
-  /** Starts a move for a unit that has to get its rolling change on another machine. */
+  /** Starts a move for a unit that has to get its rolling update on another machine. */
   #renew(name: string): void {
     const from = hostOfHolder(this.#model, name);
     const spec = from?.placed.get(name);

@@ -54,8 +54,8 @@ export function keepSuccessors(plan: PlanState, move: StartedMove, { type }: Mov
 }
 
 /**
- * Lets a renamed unit's home fetch its files, images and credentials while the old unit still runs.
- * The rollout destroys the old unit only after the machine has answered.
+ * Lets a renamed unit's pinned machine fetch its files, images and credentials while the old unit
+ * still runs. The rollout destroys the old unit only after the machine has answered.
  */
 export function prepareRenamedUnit({ model, successors, renewing }: PlanState, name: string): void {
   const { snapshot, hosts, pending, specs } = model;

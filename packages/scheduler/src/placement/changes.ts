@@ -205,7 +205,7 @@ function withdrawalReason(
 interface Place {
   readonly place: Pick<Assignment, 'machine' | 'role' | 'reason'>;
   readonly stored: Assignment | undefined;
-  /** Whether the copy has its turn in a rolling change, and so gets the latest file now. */
+  /** Whether the copy has its turn in a rolling update, and so gets the latest file now. */
   readonly hasTurn?: boolean;
   /** Whether the copy gets the latest values of its credentials now. */
   readonly hasCredentialTurn?: boolean;
@@ -213,7 +213,7 @@ interface Place {
 
 /**
  * Builds the assignment of a unit to one machine. A released copy keeps its file and counters. A
- * holder gets those of the unit, but in a rolling change only when its turn comes.
+ * holder gets those of the unit, but in a rolling update only when its turn comes.
  */
 export function assignmentFor(
   model: Model,
@@ -346,9 +346,9 @@ function startsAnew({ snapshot: { files } }: Model, stored: Assignment, next: Ne
 }
 
 /**
- * Returns the part of a change that concerns `home/<unit>`. A sticky unit gets its home in the
+ * Returns the part of a change that concerns `home/<unit>`. A sticky unit gets its pin in the
  * transaction that assigns it, and each later change compares that record. A unit that is placed
- * without `Sticky=yes` loses its home, because it may write newer data elsewhere from then on.
+ * without `Sticky=yes` loses its pin, because it may write newer data elsewhere from then on.
  */
 function pinChange(
   { model: { snapshot, specs }, renewing }: PlanState,
@@ -362,7 +362,7 @@ function pinChange(
   const holder = [...wanted.values()].find(({ role }) => role === 'holder')?.machine;
   if (!unit.requirements.isSticky) return holder === undefined ? {} : { pinRevision, pin: null };
   const before = holder === undefined ? undefined : snapshot.assignments.get(name)?.get(holder);
-  // An existing assignment must not override a home that a user has moved or forgotten.
+  // An existing assignment must not override a pin that a user has moved or forgotten.
   const decides =
     stored === undefined ? snapshot.machines.has(holder ?? '') : before?.role !== 'holder';
   const machine = (decides ? holder : undefined) ?? stickyPinOf(snapshot, unit);
@@ -374,7 +374,7 @@ function pinChange(
 
 /**
  * Computes `Assignment.wasUp` for a new assignment. Later assignments inherit the flag, or else
- * each attempt would take down one more instance. A restart outside a rolling change clears it,
+ * each attempt would take down one more instance. A restart outside a rolling update clears it,
  * which is how an operator accepts that the unit is skipped.
  */
 function wasUp(plan: PlanState, next: Omit<Assignment, 'modRevision'>): boolean {

@@ -212,7 +212,9 @@ function reserveHost(plan: PlanState, unit: UnitSpec, host: Host): void {
   plan.reservations.set(unit.name, host);
 }
 
-/** Reserves the home of a renamed unit, so that no other unit takes the old unit's room. */
+/**
+ * Reserves the pinned machine of a renamed unit, so that no other unit takes the old unit's room.
+ */
 function reserveInheritedPin(plan: PlanState, unit: UnitSpec): void {
   const { snapshot, hosts } = plan.model;
   if (previousDataOwners(snapshot, unit.name).length === 0) return;

@@ -47,11 +47,11 @@ export interface PlanState {
   readonly paused: Set<CopyKey>;
   /** Units whose old copy may not end yet, because their move is not complete. */
   readonly retainedCopies: Set<string>;
-  /** Copies whose turn in a rolling change has come, so that this plan gives them the new file. */
+  /** Copies whose turn in a rolling update has come, so that this plan gives them the new file. */
   readonly turns: Set<CopyKey>;
-  /** Templates and units in a rolling change of which no new copy has lasted `CanarySec=` yet. */
+  /** Templates and units in a rolling update of which no new copy has lasted `CanarySec=` yet. */
   readonly canaries: Set<string>;
-  /** The requests of each rolling change, with the blue-green stages that this plan stores. */
+  /** The requests of each rolling update, with the blue-green stages that this plan stores. */
   readonly changeRequests: Map<string, readonly RollingRequestGroup[]>;
   /** Copies that get the latest values of their credentials in this plan. */
   readonly credentialTurns: Set<CopyKey>;

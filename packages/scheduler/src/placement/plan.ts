@@ -64,7 +64,7 @@ export interface PendingRelocation {
 
 /** The result of one planning pass. The changes are committed in the listed order. */
 export interface Plan {
-  /** The records of rolling changes. They are written first, because `changes` relies on them. */
+  /** The records of rolling updates. They are written first, because `changes` relies on them. */
   readonly changeWrites: readonly ChangeWrite[];
   /**
    * Whether `changeWrites` stores a new failure. The rest of the plan is then stale: discard it.
@@ -85,14 +85,14 @@ export interface Plan {
   readonly exhausted: ReschedulePlan['exhausted'];
   /** The progress of the moves in the rebalance record. */
   readonly moves: readonly MoveState[];
-  /** The progress of the moves for drains, users and rolling changes. */
+  /** The progress of the moves for drains, users and rolling updates. */
   readonly requestedMoves: readonly MoveState<RequestedMove>[];
   readonly rolling: RollingMoveDemands;
   /** Since when each copy has been up, as input for the next plan. */
   readonly arrivals: UpSinceTimes;
 }
 
-/** The effects of a plan's rolling changes on moves. */
+/** The effects of a plan's rolling updates on moves. */
 export interface RollingMoveDemands {
   /** Units that were just updated, and count as down until they have lasted `MinReadySec=`. */
   readonly notYetAvailable: ReadonlySet<string>;

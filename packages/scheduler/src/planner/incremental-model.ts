@@ -103,10 +103,10 @@ export class IncrementalModel {
     for (const machine of changed.machines) this.#readMachine(snapshot, machine);
     this.#readFiles(snapshot, changed.files);
     for (const name of changed.units) this.#readUnit(snapshot, name);
-    // A stored failure of a rolling change affects which file its units get.
+    // A stored failure of a rolling update affects which file its units get.
     for (const name of changed.changes)
       for (const unit of [name, ...this.#instances.of(name)]) this.#readUnit(snapshot, unit);
-    // During a rolling change, a unit's current file depends on which machines are present.
+    // During a rolling update, a unit's current file depends on which machines are present.
     const moved = [...changed.machines].flatMap((machine) => [...this.#known.of(machine)]);
     for (const name of new Set([...changed.assignments.keys(), ...moved])) {
       if (snapshot.units.get(name)?.rolling !== undefined) this.#readUnit(snapshot, name);
@@ -247,7 +247,7 @@ export class IncrementalModel {
     const areSomeGone = [...changed].some((hash) => !files.has(hash));
     for (const name of areSomeGone ? units.keys() : this.#unreadableFiles.keys()) {
       const unit = units.get(name);
-      // During a rolling change a unit depends on its old file as well.
+      // During a rolling update a unit depends on its old file as well.
       const isConcerned = changed.has(unit?.hash ?? '') || unit?.rolling !== undefined;
       if (isConcerned) this.#readUnit(snapshot, name);
     }
@@ -271,7 +271,7 @@ export class IncrementalModel {
     this.#markDirty(name);
     const spec =
       typeof read === 'object' ? withNewStickyOption(this.#pending.get(name), read) : undefined;
-    // Skip a unit with an unchanged spec, unless its copies may differ in a rolling change.
+    // Skip a unit with an unchanged spec, unless its copies may differ in a rolling update.
     const isSame = spec !== undefined && spec === this.#specs.get(name);
     if (isSame && unit?.rolling === undefined) return;
     this.#setSpec(name, spec);

@@ -199,7 +199,7 @@ test('units move first, to machines that need no reboot, and one that fails ther
   expect(s.step()).toBe('rebooting: it may reboot');
 });
 
-test('a rolling change counts an instance on a machine that may reboot as down', () => {
+test('a rolling update counts an instance on a machine that may reboot as down', () => {
   s.run('', { 'a@1': 'm1', 'a@2': 'm2' }).task('rebooting');
   s.cluster.roll('a@2.service', textOf('MachineID=m2').replace('true', 'other'));
   expect(s.cluster.plan().changes).toEqual([]);

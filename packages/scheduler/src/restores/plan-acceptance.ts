@@ -80,7 +80,7 @@ function pinOf(
 /**
  * Updates an assignment now as the first plan after the hold would. The agent then keeps a copy
  * that differs, and does not mistake a changed counter for a restart request. A copy that runs the
- * latest file of a rolling change may have had its turn since the backup, so it gets that too.
+ * latest file of a rolling update may have had its turn since the backup, so it gets that too.
  */
 function caughtUp(
   model: Model,

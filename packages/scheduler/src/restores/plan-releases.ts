@@ -80,7 +80,7 @@ function mayBeCreated(snapshot: ClusterSnapshot, unit: string): boolean {
 
 /**
  * Whether a serving kept copy got its new file without a turn, because it had no assignment and
- * looked new to the rolling change. Its release then has to wait instead.
+ * looked new to the rolling update. Its release then has to wait instead.
  */
 function hasSkippedTurn(snapshot: ClusterSnapshot, copy: KeptCopy): boolean {
   const unit = snapshot.units.get(copy.unit);

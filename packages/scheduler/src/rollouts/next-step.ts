@@ -64,7 +64,7 @@ interface Readiness {
 const placementMs = 2_000;
 
 /**
- * Decides the next write of an unfinished rollout. The order is: the homes of renamed units, the
+ * Decides the next write of an unfinished rollout. The order is: the pins of renamed units, the
  * units, `written`, then (once all are up) the removal of dropped units, and finally `done`. Pure.
  */
 export function nextRolloutStep(
@@ -82,7 +82,7 @@ export function nextRolloutStep(
     ...readiness.unavailable,
     ...findRolloutBlockers(snapshot, project, revision, scope).keys(),
   ]);
-  // Wait until a unit's rolling change ends, because a crash may still be recorded until then.
+  // Wait until a unit's rolling update ends, because a crash may still be recorded until then.
   const onTrial = changed.filter(
     (unit) =>
       isInUnfinishedChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
@@ -147,7 +147,7 @@ function writingStep(
   return { type: 'progress', project: { ...project, written: revision.number, unwritten } };
 }
 
-/** A renamed unit gets its home before it is created, so that no leader places it elsewhere. */
+/** A renamed unit gets its pin before it is created, so that no leader places it elsewhere. */
 function pinWrites(
   snapshot: ClusterSnapshot,
   revision: ProjectRevision,
@@ -260,7 +260,7 @@ function countsOf({ current, desiredState }: DueUnitWrite): RestartCounters {
   return perMachine === undefined ? { restarts } : { restarts, perMachine };
 }
 
-/** Keeps a file that has failed a rolling change from a unit that is added, started or stopped. */
+/** Keeps a file that has failed a rolling update from a unit that is added, started or stopped. */
 function heldBack(
   snapshot: ClusterSnapshot,
   { name, current, hash, desiredState }: DueUnitWrite,

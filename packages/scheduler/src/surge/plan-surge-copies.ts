@@ -129,7 +129,10 @@ function outlastsItsUpdate(model: Model, unit: Unit): boolean {
   return isSurgeCopyServing(snapshot, name, { orOnStandby });
 }
 
-/** Whether the instance has yet to get the version of its surge copy, or to prove itself with it. */
+/**
+ * Whether the instance has yet to get the version of its surge copy, or to become available with
+ * it.
+ */
 function standsInForInstance({ model, failed, timer }: SurgeInput, unit: Unit): boolean {
   const { snapshot } = model;
   const copy = holderOf(snapshot, unit.name);

@@ -213,7 +213,7 @@ export class MovingCluster {
 }
 
 /**
- * Decides the next moves of drains and rolling changes after a plan was made, and writes them.
+ * Decides the next moves of drains and rolling updates after a plan was made, and writes them.
  * @returns whether anything was written
  */
 export function writeMoves(cluster: PlannedCluster, plan: Plan): boolean {

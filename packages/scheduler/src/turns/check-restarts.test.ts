@@ -86,7 +86,7 @@ describe('when a restart is due', () => {
     world.cluster.now += 1;
   });
 
-  test('it waits while another instance has its turn in a rolling change', () => {
+  test('it waits while another instance has its turn in a rolling update', () => {
     world.roll(web, checked('v2', fleet)).lead();
     expect([world.versions(), marked(world)]).toEqual([['v1', 'v1', 'v2'], []]);
     world.endsAt = Infinity;

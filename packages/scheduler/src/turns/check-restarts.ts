@@ -87,7 +87,7 @@ function isRestartOver(plan: PlanState, copy: Assignment): boolean {
   const { unit, machine, restartOf } = copy;
   if (assignedSpecOn(model, unit, machine)?.requirements.files === undefined)
     return restartMsOf(model, copy) === null || isUpAgain(plan, copy);
-  // The old invocation runs on while its restart is blocked, as by a tree that cannot be fetched.
+  // The old invocation runs on while its restart is blocked, as by a bundle that cannot be fetched.
   const state = upToDateState(model, unit, machine);
   const isBlocked = state?.problem != null && state.invocationId === restartOf;
   return !isBlocked && isUpAgain(plan, copy);
@@ -142,7 +142,7 @@ function hasTurn({ turns, credentialTurns }: PlanState, { unit, machine }: Assig
   return turns.has(copyKey(unit, machine)) || credentialTurns.has(copyKey(unit, machine));
 }
 
-/** Whether the copy is down for a moment, as in a rolling change or a move. */
+/** Whether the copy is down for a moment, as in a rolling update or a move. */
 function isBeingStarted(plan: PlanState, copy: Assignment): boolean {
   const condition = conditionOn(plan.model, copy.unit, copy.machine);
   const isOnItsWay = condition === 'starting' || condition === 'changing';

@@ -37,8 +37,8 @@ interface CredentialTurns {
  * Decides which copies are restarted now for new credential values. All copies that use a
  * credential form one queue, even of different units, so that a wrong value takes down only one.
  * The progress is read from assignments and states, so that any leader can continue.
- * @param context - its `turns` are those that rolling changes have got in the same plan
- * @param settling - units that count as down because of rolling changes
+ * @param context - its `turns` are those that rolling updates have got in the same plan
+ * @param notYetAvailable - units that count as down because of rolling updates
  * @param sample - saves time, but the returned blockers are then incomplete
  */
 export function decideCredentialTurns(
@@ -74,7 +74,7 @@ class Decision {
   readonly #toMove: string[] = [];
   readonly #notYetAvailable: Set<string>;
   readonly #blockers = new Map<string, TurnBlocker>();
-  /** Units that move, or have their turn in a rolling change. */
+  /** Units that move, or have their turn in a rolling update. */
   readonly #busy: ReadonlySet<string>;
   readonly #budget: DisruptionBudget;
 

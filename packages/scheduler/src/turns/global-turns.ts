@@ -19,7 +19,7 @@ import { copyKey } from '../hosts/copy-key.ts';
 import { isSchedulable } from '../hosts/host.ts';
 
 /**
- * Gives copies of a global unit their turn in a rolling change, within `MaxUnavailable=`.
+ * Gives copies of a global unit their turn in a rolling update, within `MaxUnavailable=`.
  * @returns why the other copies wait, or null if none does
  */
 export function decideGlobalUnitTurns(

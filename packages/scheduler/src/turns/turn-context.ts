@@ -7,7 +7,7 @@ import { isMoveForLatestChange } from '../moves/move-progress.ts';
 import type { CopyKey } from '../hosts/copy-key.ts';
 
 /**
- * Why a unit does not get its turn in a rolling change:
+ * Why a unit does not get its turn in a rolling update:
  * - `failed`: `unit` has failed with the new file.
  * - `down`: `units` have to be up first. `limit` is the `MaxUnavailable=` that they use up.
  * - `move`: `unit` has to get its new file on another machine first.
@@ -60,7 +60,7 @@ export function machineAwayBlocker({ hosts }: Model, machine: string): TurnBlock
   return { type: 'away', reason };
 }
 
-/** Returns a blocker if a stored failure of the rolling change holds the unit back. */
+/** Returns a blocker if a stored failure of the rolling update holds the unit back. */
 export function changeFailureBlocker(model: Model, name: string): TurnBlocker | null {
   const unit = model.snapshot.units.get(name);
   const failure = unit === undefined ? null : blockingFailure(model.snapshot, unit);

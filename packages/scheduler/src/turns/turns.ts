@@ -59,7 +59,7 @@ interface Waiting {
 }
 
 /**
- * Decides which copies get their new file now in rolling changes. A group continues when its
+ * Decides which copies get their new file now in rolling updates. A group continues when its
  * updated copies are available, and halts when one has failed. A change that interrupts nothing
  * does not wait. Restarts for credentials get what is left of `MaxUnavailable=`.
  */
@@ -365,7 +365,7 @@ function isUnplaceable(model: Model, name: string): boolean {
 
 /**
  * Returns unplaceable instances that do not count as down: one for each instance that a rollout
- * destroys at its end. Otherwise scaling down and the rolling change would wait for each other.
+ * destroys at its end. Otherwise scaling down and the rolling update would wait for each other.
  */
 function spareInstances(model: Model, template: string): string[] {
   const { launched, remaining } = workloadOf(model, template);

@@ -47,7 +47,7 @@ describe.each([
     expect(count(world, 'v2')).toBe(1);
   });
 
-  test('go back to the last good file all at once', () => {
+  test('go back to the last healthy version all at once', () => {
     const world = new CheckedCluster(4).run(names, checked('v1', kind));
     const fleet = `${kind}\nMinReadySec=1h`;
     world.endsAt = world.cluster.now + 60_000;

@@ -6,7 +6,7 @@ import type { Model } from '../model/model.ts';
 /**
  * Decides whether an active but unhealthy copy gets its turn. It counts as down, yet may answer
  * most requests, so only `MaxUnavailable=` of them are replaced at a time. A rollback to the last
- * good file updates all at once, except those that get the requests of a route.
+ * healthy version updates all at once, except those that get the requests of a route.
  * @param group - its size, and how many members have had their turn and are not available yet
  * @returns null if the copy is healthy, inactive or has no check
  */
@@ -28,7 +28,8 @@ export function decideUnhealthyUpdate(
 function isWayBack({ snapshot }: Model, { name, hash }: UnitSpec, machine: string): boolean {
   if (snapshot.assignments.get(name)?.get(machine)?.hash === hash) return false;
   if (lastHealthyVersion(snapshot, { name, hash }) === hash) return true;
-  // A completed change forgets its good files, so consult the project's revisions instead.
+  // A completed change forgets its last healthy versions, so consult the project's revisions
+  // instead.
   const owner = snapshot.units.get(name)?.project;
   if (owner === undefined) return false;
   const revision = snapshot.projectRevisions.get(owner.name)?.get(owner.revision);

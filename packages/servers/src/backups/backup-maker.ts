@@ -27,7 +27,9 @@ export interface BackupDependencies {
 }
 
 export interface BackupBundleSource {
-  /** Ensures that a tree is on this machine's disk, and fetches it from another machine if not. */
+  /**
+   * Ensures that a bundle is on this machine's disk, and fetches it from another machine if not.
+   */
   readonly provide: (digest: Digest, signal: AbortSignal) => Promise<Manifest>;
   readonly send: BundleStore['send'];
 }
@@ -82,7 +84,7 @@ export async function openSnapshotSource(parts: BackupDependencies): Promise<Sna
   return { data: admin.dataAt(best.endpoint), status: best.status };
 }
 
-/** Streams a backup without trees. The reader must be fast, as etcd's snapshot stays open. */
+/** Streams a backup without bundles. The reader must be fast, as etcd's snapshot stays open. */
 export async function* packBackupWithoutBundles(
   parts: BackupDependencies,
   origin: SnapshotSource,
@@ -94,7 +96,7 @@ export async function* packBackupWithoutBundles(
 
 /**
  * Returns the function that streams the response body of `GET /v1/backup`.
- * @param onFullBackup - gets the time of each backup that was sent whole, with all needed trees
+ * @param onFullBackup - gets the time of each backup that was sent whole, with all needed bundles
  */
 export function createBackupStreamer(
   parts: BackupDependencies,
@@ -163,8 +165,8 @@ async function openSpool(state: string, bytes: number): Promise<FileHandle | nul
 }
 
 /**
- * Fetches all trees that the snapshot refers to. The record of a tree stays for an hour after its
- * last use, so the records that are read right after the snapshot include all of those trees.
+ * Fetches all bundles that the snapshot refers to. The record of a bundle stays for an hour after
+ * its last use, so the records that are read right after the snapshot include all of those bundles.
  */
 async function gatherBundles(
   data: MemberDataReader,
@@ -197,7 +199,7 @@ function assertNoneNeeded(missing: readonly MissingBundle[]): void {
   throw new HttpError(409, 'tree-missing', message);
 }
 
-/** Yields the trees lazily, so that only one manifest is in memory at a time. */
+/** Yields the bundles lazily, so that only one manifest is in memory at a time. */
 async function* toPack(
   digests: readonly Digest[],
   { provide, send }: BackupBundleSource,

@@ -62,7 +62,7 @@ function parts(): BackupDependencies {
   };
 }
 
-/** The store begins empty, and gets the trees that other machines have when it is asked to. */
+/** The store begins empty, and gets the bundles that other machines have when it is asked to. */
 function bundlesFrom(...elsewhere: TestBundle[]): BackupBundleSource {
   const store = stores.open();
   return {
@@ -111,7 +111,7 @@ afterAll(async () => {
   await etcd.stop();
 });
 
-test('a backup fills an empty store with the trees of all texts, and ordinary tools read it', async () => {
+test('a backup fills an empty store with the bundles of all texts, and ordinary tools read it', async () => {
   const { manifest } = await save('all', bundlesFrom(used, earlier));
   expect(manifest).toEqual({
     format: 1,
@@ -134,7 +134,7 @@ test('a backup fills an empty store with the trees of all texts, and ordinary to
   expect(checked.match(/: OK$/gm)).toHaveLength(6);
 });
 
-test('a tree that a unit needs is not left out silently', async () => {
+test('a bundle that a unit needs is not left out silently', async () => {
   await expect(save('all', bundlesFrom(earlier))).rejects.toMatchObject({
     code: 'tree-missing',
     message: expect.stringContaining('cannot get the files of web.service'),

@@ -52,7 +52,7 @@ test('servers without a leader free a full etcd in the order of their ids, also 
   const [first] = cluster.servers.map((server) => cluster.maintain(server));
   await until('it waits', async () => JSON.stringify(await first?.plan()).includes('10 minutes'));
   expect((await cluster.status(cluster.server(1))).hasQuotaAlarm).toBe(true);
-  // All files are small by now, so only this makes it a cause.
+  // All files are small by now, so only this makes it a problem.
   expect(cluster.server(1).due?.problem).toMatch(/^etcd is full: .*10 minutes/);
 });
 

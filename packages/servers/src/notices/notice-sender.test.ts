@@ -95,7 +95,7 @@ test.each([
   ['unknown', answerOf({ generation: 2, restore: notice.restore })],
   [undefined, answerOf({ isStoreWorking: true, machine: 'out' })],
   [undefined, answerOf({ revision: 1010, restore: notice.restore })],
-])('a machine strays for the reason %s', async (reason, answer) => {
+])('a machine unrestored machines for the reason %s', async (reason, answer) => {
   answers.set('a', answer);
   await round(['a']);
   expect(sender.unrestoredMachines()[0]?.reason).toBe(reason);

@@ -31,7 +31,10 @@ interface Target {
 }
 
 const settledMs = 300_000;
-/** How long a stray is remembered. It outlasts a failed poll, so that `accept` stays blocked. */
+/**
+ * How long an unrestored machine is remembered. It outlasts a failed poll, so that `accept` stays
+ * blocked.
+ */
 const unrestoredTtlMs = 25_000;
 /** How long an address that other machines have reported is polled after its last sign of life. */
 const hintTtlMs = 3_600_000;
@@ -39,8 +42,8 @@ const maxHints = 4096;
 const maxUnrestoredMachines = 20;
 
 /**
- * Sends the restore notice to absent machines, and finds strays: machines that cannot follow it. A
- * stray is always detected from the machine's own response, so a replayed notice creates none.
+ * Sends the restore notice to absent machines, and finds those that cannot follow it. An unrestored
+ * machine is always detected from the machine's own response, so a replayed notice creates none.
  */
 export class RestoreNoticeSender {
   readonly #clock: Clock;

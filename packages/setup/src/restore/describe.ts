@@ -59,7 +59,7 @@ export function describeBackupContents(saved: BackupClusterInfo, backup: Unpacke
   return Object.entries(rows).map(([name, value]) => `  ${name}: ${value || 'none'}`);
 }
 
-/** Returns a warning if units need trees that are not in `present`. */
+/** Returns a warning if units need bundles that are not in `present`. */
 export function missingBundlesWarning(
   { trees }: BackupClusterInfo,
   present: readonly string[],

@@ -173,7 +173,7 @@ async function markReady(
   await writeMembership(stagedStateDirectory(place), { ...own, ...cluster });
   const stored = new Set(await listStoredBundles(state));
   const lacking = backup?.bundles.filter(({ digest }) => !stored.has(digest)) ?? [];
-  // The store of trees may be on another disk than the work directory.
+  // The store of bundles may be on another disk than the work directory.
   const store = bundleStoreDirectory(state);
   const bytes = lacking.reduce((sum, { diskBytes }) => sum + diskBytes, 0);
   await assertDiskSpace(existsSync(store) ? { directory: store } : place, bytes);

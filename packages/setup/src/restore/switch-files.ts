@@ -41,7 +41,7 @@ function isPendingRestore(value: unknown): value is PendingRestore {
 
 /**
  * Sets this machine's state files aside, and moves the staged ones in. It can be repeated while the
- * marker file exists. The checkpoints, trees and credentials of running units stay.
+ * marker file exists. The checkpoints, bundles and credentials of running units stay.
  */
 export async function switchToStagedFiles(
   { step, log }: Pick<Setup, 'step' | 'log'>,
@@ -54,7 +54,8 @@ export async function switchToStagedFiles(
   step('stopping the services');
   await services.stop();
   if (mark.unpacked !== null) {
-    // musterd has to be stopped first, because opening its tree store clears unfinished transfers.
+    // musterd has to be stopped first, because opening its bundle store clears unfinished
+    // transfers.
     step('storing the files of units');
     const directory = bundleStoreDirectory(state);
     const store = openBundleStore({ directory, reserveBytes: () => 0, log });

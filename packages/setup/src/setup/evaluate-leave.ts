@@ -56,8 +56,8 @@ export function evaluateLeave(
 }
 
 /**
- * Returns those trees of a machine that are in use and that no other keeper has. Copies on other
- * machines do not count, because a worker could claim to have any tree.
+ * Returns those bundles of a machine that are in use and that no other replica has. Copies on other
+ * machines do not count, because a worker could claim to have any bundle.
  */
 export function bundlesWithoutOtherCopy(
   {

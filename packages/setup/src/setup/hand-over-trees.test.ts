@@ -2,7 +2,7 @@ import type { BundleCopyRecord } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { handOverBundles } from './hand-over-trees.ts';
 
-/** `a` leaves, `b` is the other keeper, and `w` is a worker. Only the tree `t` has a record. */
+/** `a` leaves, `b` is the other replica, and `w` is a worker. Only the bundle `t` has a record. */
 function scene(limitMs = Infinity, own = { announced: ['t', 'old'], onDisk: ['old'] }) {
   const clock = new VirtualClock({ turns: 1 });
   const bundleCopies = new Map<string, ReadonlyMap<string, BundleCopyRecord>>();
@@ -31,7 +31,7 @@ function scene(limitMs = Infinity, own = { announced: ['t', 'old'], onDisk: ['ol
   return { clock, machines, has, seen };
 }
 
-test('a machine waits until another keeper has each tree with a record', async () => {
+test('a machine waits until another replica has each bundle with a record', async () => {
   const { clock, has, seen } = scene();
   has('a', []);
   await clock.advance(11_000);
@@ -44,7 +44,7 @@ test('a machine waits until another keeper has each tree with a record', async (
   expect(seen.end).toBe('free');
 });
 
-test('a tree counts although musterd has not announced it yet', async () => {
+test('a bundle counts although musterd has not announced it yet', async () => {
   const { clock, seen } = scene(5_000, { announced: [], onDisk: ['t'] });
   await clock.advance(6_000);
   expect(seen.end).toBe('no other keeper has the files of 1 tree');
@@ -56,7 +56,7 @@ test('the wait has a limit', async () => {
   expect(seen.end).toBe('no other keeper has the files of 1 tree');
 });
 
-test('nobody waits for a keeper that is full', async () => {
+test('nobody waits for a replica that is full', async () => {
   const { clock, machines, seen } = scene();
   machines.set('b', { lacksRoomForTrees: true });
   await clock.advance(11_000);

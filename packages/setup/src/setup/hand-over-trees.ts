@@ -11,9 +11,9 @@ const noteEveryMs = 10_000;
 const pollMs = 300;
 
 /**
- * Waits until the keepers have fetched the trees that would be lost with this machine. They fetch
- * them automatically, as long as this musterd runs.
- * @throws {SetupError} after `limitMs`, or if no keeper is there to take them
+ * Waits until the replicas have fetched the bundles that would be lost with this machine. They
+ * fetch them automatically, as long as this musterd runs.
+ * @throws {SetupError} after `limitMs`, or if no replica is there to take them
  */
 export async function handOverBundles(
   { facts, clock, step, note }: Pick<Setup, 'clock' | 'step' | 'note'> & { facts: { id: string } },
@@ -22,7 +22,7 @@ export async function handOverBundles(
 ): Promise<void> {
   const began = clock.monotonic();
   const never = new AbortController().signal;
-  // Include the trees on disk: a musterd that has just started or stopped lists none in etcd.
+  // Include the bundles on disk: a musterd that has just started or stopped lists none in etcd.
   const seen = new Set(onDisk);
   for (let notes = 1; ; await clock.sleep(pollMs, never)) {
     const snapshot = view.snapshot();
@@ -33,7 +33,7 @@ export async function handOverBundles(
     const waitedMs = clock.monotonic() - began;
     const isNoteDue = waitedMs >= notes * noteEveryMs;
     const problem = `no other keeper has the files of ${bundles}`;
-    // Give the leader until the first progress note to replace a missing keeper.
+    // Give the leader until the first progress note to replace a missing replica.
     if (isNoteDue && !hasTaker(snapshot, facts.id))
       throw new SetupError(`${problem}, and none is present that has room; see musterctl files`);
     if (waitedMs > limitMs) throw new SetupError(problem);

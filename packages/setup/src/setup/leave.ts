@@ -67,7 +67,7 @@ export async function leave(setup: Setup, request: LeaveRequest): Promise<void> 
   await removeUnits(setup);
   const problem = await removeNamesFromHostsFiles(config);
   if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
-  // Only an unforced leave from a surviving cluster has verified that a keeper has the trees.
+  // Only an unforced leave from a surviving cluster has verified that a replica has the bundles.
   const mayHaveOnlyCopies = isForced || leaving !== 'released';
   const store = await removeBundleStore(config.state, { mayHaveOnlyCopies });
   step('removing the certificates');

@@ -28,7 +28,10 @@ export class FailureChecker {
   readonly #lastFiles = new Map<string, string>();
   /** A copy and the id of its change → when it has gone back. */
   readonly #rollbacks = new Map<string, readonly number[]>();
-  /** A good file → whether no copy with it had a state when it was stored, so that none could tell. */
+  /**
+   * A last healthy version → whether no copy with it had a state when it was stored, so that none
+   * could tell.
+   */
   readonly #presumed = new Map<string, boolean>();
   /** Template or unit → when a failure of it was last removed. */
   readonly #heldUntil = new Map<string, number>();
@@ -145,7 +148,9 @@ export class FailureChecker {
     return `${world.isGlobal(unit) ? machine : ''}/${unit} ${incarnation}`;
   }
 
-  /** C3 and the rollbacks rely on the good files, so a file that is up has to become one. */
+  /**
+   * C3 and the rollbacks rely on the last healthy versions, so a file that is up has to become one.
+   */
   #checkNewRecords(): void {
     const { world, faults, now } = this.#options;
     const before = this.#recorded;

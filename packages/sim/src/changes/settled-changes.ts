@@ -4,7 +4,7 @@ import { wayBackOf } from '../specs.ts';
 import { split } from '../world.ts';
 import { changeNameOf } from './change-records.ts';
 
-/** Returns what is left to do of checks, rolling changes and the project. */
+/** Returns what is left to do of checks, rolling updates and the project. */
 export function changeDifferences(view: ClusterView): Difference[] {
   return [...wrongVerdicts(view), ...missingRollbacks(view), ...unfinished(view)];
 }

@@ -54,7 +54,7 @@ export function drawShop(random: Random, scenario: Scenario): Shop {
   });
   if (random.chance(0.6)) add(['api', 'backend'], [''], { port: 9100 });
   if (random.chance(0.4)) add(['edge', 'front'], [''], { port: 9200, isGlobal: true });
-  // The heir of a sticky unit takes over its home, which the tests of renames cover.
+  // A renamed sticky unit takes over the old pin, which the tests of renames cover.
   if (random.chance(0.3)) add(['db', 'db'], [''], { port: 9300, isSticky: true });
   return { families, groups, specs };
 }

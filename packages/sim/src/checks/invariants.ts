@@ -54,7 +54,7 @@ export const invariants = {
    */
   E1: 'a unit was started twice in one boot without a reason',
   /**
-   * A drain, a rolling change or a requested move ends a copy that is up only when the new copy is
+   * A drain, a rolling update or a requested move ends a copy that is up only when the new copy is
    * up, if the unit may run twice for a moment.
    */
   M1: 'a unit that moves was ended before its new copy was up',
@@ -71,7 +71,9 @@ export const invariants = {
    * machine loses its lease or a unit, or sees an outage. packages/sim/README.md has the bounds.
    */
   L1: 'the loss of one machine was repaired too late, or has harmed another machine',
-  /** Excepted are `OnPartition=stop`, rolling changes that go on, and known units on late machines. */
+  /**
+   * Excepted are `OnPartition=stop`, rolling updates that go on, and known units on late machines.
+   */
   K1: 'a restore has ended a unit, or a machine has acted in the hold',
   K2: 'a unit has got a second copy after a restore',
   K3: 'MUSTER_EPOCH has not risen across a restore',
@@ -90,14 +92,16 @@ export const invariants = {
   S1: 'a state in the store differs from the machine',
   /** A copy stays while a process, a unit file, a boot or the cluster needs it, and a record for an hour. */
   T1: 'a tree was removed that is needed',
-  /** In the end, etcd has only the trees of texts, and a machine only those that it keeps or uses. */
+  /**
+   * In the end, etcd has only the bundles of texts, and a machine only those that it keeps or uses.
+   */
   T2: 'a tree is left that nothing needs',
   T3: 'a unit was started without its tree',
   T4: 'a running unit was stopped for files that its machine does not have',
   T5: 'a stored text names a tree without a safe record',
-  /** If no copy has survived, the next upload repairs the tree. */
+  /** If no copy has survived, the next upload repairs the bundle. */
   T6: 'the keepers do not end with every tree of which a copy has survived',
-  /** This also holds right after the loss of a keeper, and for a boot without etcd. */
+  /** This also holds right after the loss of a bundle replica, and for a boot without etcd. */
   T7: 'a unit does not run although its files can be had',
   /** The proxy's own unit has to wait too, for load balancers. */
   X1: 'a copy was stopped while a proxy used it, and before its wait had run out',

@@ -14,7 +14,7 @@ const flightMs = 250;
  */
 type Cause = 'asked' | 'successor' | Move['asker'] | null;
 
-/** Checks what the leader decides for drains, moves and rolling changes. */
+/** Checks what the leader decides for drains, moves and rolling updates. */
 export class MoveChecker {
   readonly #options: CheckerOptions;
   readonly #checker: Checker;
@@ -54,7 +54,7 @@ export class MoveChecker {
       // `rollout retry` restarts a failed copy on its machine, without a turn.
       if (after.hash === before.hash && world.changes.isLastRestartOf(unit, machine))
         return 'asked';
-      // The copy of a destroyed unit ends at once, even if a rolling change was requested since.
+      // The copy of a destroyed unit ends at once, even if a rolling update was requested since.
       const isReplaced =
         before.incarnation !== desired.incarnation && after.incarnation === desired.incarnation;
       return desired.isRolling && !isReplaced ? 'rolling' : 'asked';
@@ -68,7 +68,7 @@ export class MoveChecker {
     return move.asker === 'user' || isForced ? 'asked' : move.asker;
   }
 
-  /** I2: the leader begins a move only for a drain or a rolling change. */
+  /** I2: the leader begins a move only for a drain or a rolling update. */
   #checkNewMoves(): void {
     const { world, faults, now } = this.#options;
     for (const { asker, drained, units, since, from, to } of world.moves.underWay) {

@@ -77,7 +77,7 @@ export class Reasons {
     return move.from === other && this.wasAbsent(move.to, now());
   }
 
-  /** Returns the drain, rolling change or request that moves the unit between these machines. */
+  /** Returns the drain, rolling update or request that moves the unit between these machines. */
   moveBetween(unit: string, machines: readonly string[]): Move | null {
     const move = this.#options.world.moves.moveOf(unit, aftermathMs);
     if (move === null) return null;

@@ -56,7 +56,7 @@ function isAbleToLeave(view: ClusterView, machine: string, spec: Spec): boolean 
 }
 
 /**
- * Whether a rolling change may end although this unit has not got its new content: a failure
+ * Whether a rolling update may end although this unit has not got its new content: a failure
  * is stored, another unit failed with it, or too many units are down.
  */
 export function isRollingHeld(view: ClusterView, spec: Spec): boolean {

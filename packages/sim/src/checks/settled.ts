@@ -171,7 +171,7 @@ function leftovers({ world }: ClusterView): Difference[] {
     // A unit keeps the list of its earlier machines as long as it exists.
     if (world.units.has(unit) && JSON.stringify(value).startsWith('{"machines":[],"left":'))
       continue;
-    // The placement says that the unit has had its turn in a rolling change.
+    // The placement says that the unit has had its turn in a rolling update.
     if (world.units.get(unit)?.isRolling === true) continue;
     if (world.assignmentsOf(unit).length === 0) add(unit, `placement/${unit} is left`);
   }

@@ -22,7 +22,7 @@ export class BundleChecker {
   readonly #scene: FilesScene;
   /** By `machine/unit`. */
   readonly #runs = new Map<string, Run>();
-  /** tree → when a text last named it, on the clock that skips */
+  /** bundle → when a text last named it, on the clock that skips */
   readonly #namedAt = new Map<Digest, number>();
   #named: ReadonlySet<Digest> = new Set();
   /** machine → when a fault last emptied its store */
@@ -60,7 +60,7 @@ export class BundleChecker {
     if (keys.some((key) => /^(?:file|tree)\//.test(key))) this.#checkRecords(keys);
   }
 
-  /** A musterd has decided to remove a tree. */
+  /** A musterd has decided to remove a bundle. */
   removed(disk: Disk, digest: Digest): void {
     const { report, count, records } = this.#scene;
     count(
@@ -154,7 +154,7 @@ export class BundleChecker {
     if (bundleReplicas.includes(disk.id) && clock.monotonic() - this.#replicasAt >= noticeMs)
       return 'it is a keeper, and a text names the tree';
     if (disks.some((each) => each !== disk && each.store.has(digest))) return null;
-    // No machine can know that the stores of all keepers were emptied a moment ago.
+    // No machine can know that the stores of all replicas were emptied a moment ago.
     const isClaimed =
       bundleReplicas.length > 0 &&
       bundleReplicas.every((id) => records.has(`copy/${id}/${digest}`));

@@ -69,7 +69,7 @@ export class FilesClient {
     }
   }
 
-  /** Sends a tree to a keeper, unless the cluster has it. */
+  /** Sends a bundle to a replica, unless the cluster has it. */
   async upload({ units }: Registry, manifest: Manifest, { fate, random, via }: Request) {
     const { disks, clock, say, count } = this.#scene;
     const { digest } = manifest;

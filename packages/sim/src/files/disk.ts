@@ -19,7 +19,7 @@ export const offlineMs = 3_000;
 interface DiskOptions {
   readonly clock: SkippingClock;
   readonly diskBytes: number;
-  /** See `SchedulerOptions.servers`. null: the leader picks the keepers. */
+  /** See `SchedulerOptions.servers`. null: the leader picks the replicas. */
   readonly servers: readonly string[] | null;
   readonly peers: (process: SimProcess) => MachineBundlesOptions['peers'];
   readonly onRemoved: (digest: Digest) => void;
@@ -27,13 +27,13 @@ interface DiskOptions {
   readonly machine: (extend: Disk['extend']) => SimMachine;
 }
 
-/** The trees of a simulated machine, and all that uses them there. It outlives each musterd. */
+/** The bundles of a simulated machine, and all that uses them there. It outlives each musterd. */
 export class Disk {
   readonly store: MemoryBundleStore;
   readonly machine: SimMachine;
-  /** Trees that are mounted by a process that has outlived its unit. */
+  /** Bundles that are mounted by a process that has outlived its unit. */
   readonly strays = new Set<Digest>();
-  /** The behaviour of this machine when it is asked for a tree. */
+  /** The behaviour of this machine when it is asked for a bundle. */
   manner: 'honest' | 'silent' | 'lying' | 'busy' | 'slow' = 'honest';
   /** The content of `assignments.json`. */
   cached: CachedAssignments | null = null;
@@ -68,7 +68,7 @@ export class Disk {
     return [...texts.flatMap(bundleDigestsInText), ...this.strays];
   }
 
-  /** Adds the real loops for trees to a musterd that starts. */
+  /** Adds the real loops for bundles to a musterd that starts. */
   extend(parts: MusterdParts, process: SimProcess, ended: AbortSignal): MusterdParts {
     setMaxListeners(0, ended);
     const { diskBytes, servers, peers } = this.#options;

@@ -23,7 +23,7 @@ export class Ending {
     this.#disks = disks;
   }
 
-  /** Whether some machine has the tree without any rot. */
+  /** Whether some machine has the bundle without any rot. */
   survives(digest: Digest): boolean {
     return this.#disks.some(({ store }) => store.isWhole(digest));
   }

@@ -145,7 +145,10 @@ export class BundleFaults {
     this.#checker.wiped(disk);
   }
 
-  /** A worker says that it has the trees that it lacks. Any other machine may become a keeper, and is trusted. */
+  /**
+   * A worker says that it has the bundles that it lacks. Any other machine may become a replica,
+   * and is trusted.
+   */
   #claim({ id, store: own }: Disk, isOn: boolean): void {
     const { servers, store } = this.#scene;
     if (servers === null || servers.includes(id)) return;

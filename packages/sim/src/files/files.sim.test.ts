@@ -7,7 +7,7 @@ jest.setTimeout(120_000);
 const run = (seed: number) =>
   simulate({ seed, minutes: 0.15, scenario: 'files', without: new Set(), print: null });
 
-test('nothing is violated, although trees are sent, fetched and removed', async () => {
+test('nothing is violated, although bundles are sent, fetched and removed', async () => {
   const seen = new Set<string>();
   for (let seed = 1; seed <= 12; seed += 1) {
     const { violation, trace, counts } = await run(seed);

@@ -16,7 +16,7 @@ interface Wire {
 /** Longer than any caller waits. */
 const silenceMs = 600_000;
 
-/** Lets a musterd ask the others for trees, as their APIs would answer. */
+/** Lets a musterd ask the others for bundles, as their APIs would answer. */
 export function peersOf(wire: Wire, process: SimProcess): MachineBundlesOptions['peers'] {
   const { clock, random, disks, count } = wire;
   /** Takes the time of one message. It does not end while the holder cannot answer. */

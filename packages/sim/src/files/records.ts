@@ -72,7 +72,7 @@ export class Records {
     return this.#values.get(`file/${this.fields(key).hash}`) ?? '';
   }
 
-  /** Returns the trees of all stored texts. */
+  /** Returns the bundles of all stored texts. */
   namedBundles(): Set<Digest> {
     const texts = this.names('file').map((hash) => this.#values.get(`file/${hash}`) ?? '');
     return new Set(texts.flatMap(bundlesOf));

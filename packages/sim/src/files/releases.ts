@@ -18,7 +18,9 @@ function bundleOf(...names: readonly string[]): Manifest {
 
 const settings = bundleOf('settings');
 
-/** Some releases share a file, and two share a whole tree. Rot hits the first file of a tree. */
+/**
+ * Some releases share a file, and two share a whole bundle. Rot hits the first file of a bundle.
+ */
 export const releases: readonly Release[] = [
   [bundleOf('program-0', 'z-library')],
   [bundleOf('program-1', 'z-library'), settings],
@@ -34,7 +36,7 @@ export const allBundles: readonly Manifest[] = [
 /** Two instances and a global unit of a project, and a unit that is started by hand. */
 export const unitNames = ['web@1.service', 'web@2.service', 'edge.service', 'solo.service'];
 
-/** Names a tree in the trace. */
+/** Names a bundle in the trace. */
 export function shown(digest: Digest): string {
   return `tree-${digest.slice(0, 8)}`;
 }
@@ -56,7 +58,7 @@ export function textOf({ number, manifests }: Release, isGlobal: boolean): strin
   ].join('\n');
 }
 
-/** Returns the trees that the program of a text needs, whatever else the text says. */
+/** Returns the bundles that the program of a text needs, whatever else the text says. */
 export function bundlesOf(text: string): Digest[] {
   const release = releases[Number(/--release (\d+)/.exec(text)?.[1])];
   return release?.manifests.map(({ digest }) => digest) ?? [];

@@ -15,7 +15,7 @@ export interface FilesScene {
   readonly records: Records;
   readonly network: Network;
   readonly disks: readonly Disk[];
-  /** The machines that the roster names. null: the leader picks the keepers. */
+  /** The machines that the roster names. null: the leader picks the replicas. */
   readonly servers: readonly string[] | null;
   readonly say: Say;
   /** Adds one to a counter in the summary of the run. */

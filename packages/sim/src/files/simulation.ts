@@ -25,7 +25,7 @@ import { dayMs, hourMs, minuteMs, SkippingClock } from './skipping-clock.ts';
 const stepMs = 250;
 /** How long the cluster gets for each state that it has to reach without faults. */
 const limitMs = 10 * minuteMs;
-/** In one of so many seeds the only fault is the loss of a keeper right after an apply. */
+/** In one of so many seeds the only fault is the loss of a replica right after an apply. */
 const replicaLossEvery = 8;
 const requestTypes = { apply: 8, undo: 2, destroy: 2, start: 3, remove: 2 } as const;
 /** Each is a little longer than one of muster's waits. */
@@ -184,7 +184,7 @@ export class FilesSimulation {
     const random = this.#random.fork('end');
     const ending = new Ending(this.#scene, this.#survivors);
     const weekMs = 7 * dayMs;
-    // The first skip of each round drops absent keepers, and the second has the stores read.
+    // The first skip of each round drops absent replicas, and the second has the stores read.
     await this.#reach(() => ending.units(true) ?? ending.copies(), [11 * minuteMs, weekMs]);
     const lost = () =>
       allBundles.filter(

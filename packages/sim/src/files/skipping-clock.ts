@@ -6,9 +6,9 @@ export const hourMs = 60 * minuteMs;
 export const dayMs = 24 * hourMs;
 
 /**
- * The clock of the leader's scheduler and of the loops that look after trees. It follows the clock of
- * the simulation, and can skip ahead. Leases, agents and the network do not notice that, so a day
- * costs no more than one pass of each loop.
+ * The clock of the leader's scheduler and of the loops that look after bundles. It follows the
+ * clock of the simulation, and can skip ahead. Leases, agents and the network do not notice that,
+ * so a day costs no more than one pass of each loop.
  */
 export class SkippingClock implements Clock {
   readonly #base: VirtualClock;

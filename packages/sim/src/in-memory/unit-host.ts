@@ -1,7 +1,7 @@
 import type { BundleMountHost } from '@muster/core/files';
 import type { FakeSystemd } from '@muster/systemd';
 
-/** Returns the host of a systemd in memory, on which trees can be mounted anywhere. */
+/** Returns the host of a systemd in memory, on which bundles can be mounted anywhere. */
 export function memoryUnitHost(systemd: () => Pick<FakeSystemd, 'texts'>): BundleMountHost {
   return {
     isUserManager: false,

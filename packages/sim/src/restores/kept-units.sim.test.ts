@@ -363,7 +363,7 @@ describe('a job with Once=yes that has run since the backup', () => {
   });
 });
 
-describe('rolling changes', () => {
+describe('rolling updates', () => {
   const names = ['web@1.service', 'web@2.service', 'web@3.service'];
   const web = (version: number): string => text(version, 'MinReadySec=5');
   beforeEach(async () => {

@@ -93,7 +93,10 @@ export class StopChecker {
     else report('X1', [unit, 'proxied/'], `${seen}, but ${user.id} uses its port ${run.port}`);
   }
 
-  /** After a fault an entry machine may list a port late, so only what it has listed all along counts. */
+  /**
+   * After a fault an ingress machine may list a port late, so only what it has listed all along
+   * counts.
+   */
   #uses(entry: Site, { site, port = 0 }: Run, waitsSince: number): boolean {
     const listedSince = this.#listed.get(`proxied/${entry.id}/${site.id}`)?.get(port) ?? Infinity;
     if (entry.faults + site.faults > 0) return listedSince <= waitsSince;

@@ -20,7 +20,9 @@ interface UnitHostOptions extends ManagerContext {
   readonly namesFile: () => string | null;
 }
 
-/** Creates the `TreeMountHost` through which units with `Files=` inspect this machine. It is lazy. */
+/**
+ * Creates the `BundleMountHost` through which units with `Files=` inspect this machine. It is lazy.
+ */
 export function createBundleMountHost(options: UnitHostOptions): BundleMountHost {
   const { manager, env, ownDirectories, hostsFile, namesFile } = options;
   return {

@@ -130,7 +130,9 @@ export class Podman implements ContainerRuntime {
 
 type Stored = NonNullable<QuadletSource['storedImage']>;
 
-/** Loads images from units' trees into podman, and removes those whose tree has been deleted. */
+/**
+ * Loads images from units' bundles into podman, and removes those whose bundle has been deleted.
+ */
 class BundledImageLoader {
   readonly #options: ProgramOptions;
   /** Serializes loads, so that a template's instances reuse the image that the first has loaded. */
@@ -161,7 +163,7 @@ class BundledImageLoader {
   }
 }
 
-/** Returns the digest of the tree that an image came from, by its tag or by its source path. */
+/** Returns the digest of the bundle that an image came from, by its tag or by its source path. */
 function bundleOf(name: string): string | undefined {
   const tagged = new RegExp(`^${bundleImageRepository}:([0-9a-f]{64})`);
   return (tagged.exec(name) ??

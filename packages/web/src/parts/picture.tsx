@@ -18,7 +18,7 @@ export function ClusterMap({ light }: { light: string }) {
   const hasWork = operationsInProgress(cluster).length > 0;
   const frame = useRef<HTMLDivElement>(null);
   const [room, setRoom] = useState({ width: 0, height: 0 });
-  // Do not measure again when a cause card appears, because the machines would jump around.
+  // Do not measure again when a problem card appears, because the machines would jump around.
   useEffect(() => {
     const measure = (): void => {
       const { width = 0, top = 0 } = frame.current?.getBoundingClientRect() ?? {};

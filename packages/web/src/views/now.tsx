@@ -65,7 +65,7 @@ function summaryOf({ answers, copies, machines }: Cluster): string {
   );
 }
 
-/** The icon for each cause code. All other causes get the `failed` icon. */
+/** The icon for each problem code. All other problems get the `failed` icon. */
 const marks: Readonly<Record<string, DisplayStatus>> = {
   'unit-unhealthy': 'unhealthy',
   'unit-stalled': 'unhealthy',

@@ -29,7 +29,7 @@ export function addStopCommand(program: Command, context: CommandContext): void 
     });
 }
 
-/** On a terminal, asks before stopping a failed instance, as that resumes a rolling change. */
+/** On a terminal, asks before stopping a failed instance, as that resumes a rolling update. */
 async function askFirst(
   { terminal, connect, programName }: CommandContext,
   requests: readonly UnitWriteRequest[],
