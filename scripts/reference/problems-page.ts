@@ -1,5 +1,5 @@
-import { clusterProblemCodes, hiddenInHold } from '../../packages/core/src/status/causes.ts';
-import type { ClusterProblemCode } from '../../packages/core/src/status/causes.ts';
+import { clusterProblemCodes, hiddenInHold } from '../../packages/core/src/status/problems.ts';
+import type { ClusterProblemCode } from '../../packages/core/src/status/problems.ts';
 import { code, codeList, table } from './server-markdown.ts';
 
 const fix = (anchor: string): string =>

@@ -11,11 +11,11 @@ const order: Readonly<Record<string, string>> = {
   systemd: 'programs dbus files lease-guard commands fake manager podman host runs analyze',
   agent: 'decide credentials prepare act checks report outages',
   scheduler:
-    'collections hosts constraints model selection placement moves changes turns surge liveness rollouts reboots addresses routes timers files restores planner explain leader',
+    'collections hosts constraints model selection placement moves rolling-updates turns surge liveness rollouts reboots addresses routes timers files restores planner explain leader',
   protocol: 'schemas',
   files: 'stream disk store',
   backup: '',
-  api: 'http v1 lists access listen render names timers limits routes credentials files changes units projects machines use updates servers backups restores runs local cluster causes notify inspect journals events about fleet',
+  api: 'http v1 lists access listen render names timers limits routes credentials files rolling-updates units projects machines use updates servers backups restores runs local cluster problems notify inspect journals events about fleet',
   host: 'runtime config state-files machine',
   provision: 'names credentials files probes isolation',
   ingress: 'haproxy proxy certificates',

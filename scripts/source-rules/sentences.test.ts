@@ -47,7 +47,7 @@ const otherTexts: Exceptions = {
 const forDisplay: Exceptions = {
   'cli/data-move/step-runner.ts': [1, "indents the lines of a step's error output"],
   'cli/units/verify-unit.ts': [3, "finds the line of a message by the file's own option names"],
-  'core/status/unit-causes.ts': [1, 'shows problems as one if only their units differ'],
+  'core/status/unit-problems.ts': [1, 'shows problems as one if only their units differ'],
   'core/text/group-reasons.ts': [1, 'shows texts as one if only their numbers differ'],
   'telemetry/log.ts': [1, 'does not log a cause that the message quotes'],
 };

@@ -10,7 +10,7 @@ import { createExplainer } from '@muster/scheduler';
 import { requestAt } from '../../api/src/testing/fixture.ts';
 import { openFakeRegistry } from '../../registry/src/fake-registry.ts';
 import { remove } from '../../registry/src/store/store.ts';
-import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { createAlerts } from './create-alerts.ts';
 import { createMetrics } from '../../telemetry/src/metrics.ts';
 

@@ -10,7 +10,7 @@ import { createKey } from '@muster/trust';
 import { remove } from '../../registry/src/store/store.ts';
 import { apiOperations } from './operations.ts';
 import { requestAt } from './testing/fixture.ts';
-import { TestBundle } from './testing/keepers.ts';
+import { TestBundle } from './testing/bundle-replicas.ts';
 import { firstId, TrustedCluster } from './testing/trusted-cluster.ts';
 import type { Served } from './testing/trusted-cluster.ts';
 import type { OperationsByPath } from './v1/openapi.ts';

@@ -1,8 +1,8 @@
 import { apiInfoOperations } from './about/operations.ts';
 import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';
-import { problemOperations } from './causes/operations.ts';
-import { failedChangeOperations } from './changes/operations.ts';
+import { problemOperations } from './problems/operations.ts';
+import { failedChangeOperations } from './rolling-updates/operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
 import { eventOperations } from './events/operations.ts';

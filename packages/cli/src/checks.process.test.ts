@@ -1,7 +1,7 @@
 import { createApiClient } from '@muster/client';
 import type { ChangeFailure, HealthCheckState } from '@muster/core';
-import { encodeRollingUpdate } from '../../registry/src/records/change-codec.ts';
-import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { encodeRollingUpdate } from '../../registry/src/records/rolling-update-codec.ts';
+import { idOf, MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 

@@ -1,5 +1,5 @@
 import { createKeyBuilder } from '../../registry/src/records/keys.ts';
-import { encodeBundleReplicas, encodeBundle } from '../../registry/src/records/tree-codec.ts';
+import { encodeBundleReplicas, encodeBundle } from '../../registry/src/records/bundle-codec.ts';
 import { encodeUnit } from '../../registry/src/records/codec.ts';
 import { hashUnitFile, parseUnitFile } from '@muster/core';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';

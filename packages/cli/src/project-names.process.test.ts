@@ -1,6 +1,6 @@
 import { RoutedCluster } from '../../api/src/testing/routed-cluster.ts';
 import { createKeyBuilder } from '../../registry/src/records/keys.ts';
-import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { ApiProxy } from './testing/api-proxy.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';

@@ -1,5 +1,5 @@
 import { RoutedCluster, shop } from '../../api/src/testing/routed-cluster.ts';
-import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { ApiProxy } from './testing/api-proxy.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
 

@@ -1,4 +1,4 @@
-import { idOf, MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { useCliCluster } from './testing/cli-cluster.ts';
 import { Following } from './testing/following.ts';
 

@@ -46,7 +46,7 @@ import { remoteExecClient } from './run-client.ts';
 import { restoreNoticeClient } from './store-client.ts';
 import { createTransport, getViaLocalSocket, sendRequest } from './transport.ts';
 import type { ApiClientOptions, HttpRequestSpec, TransportOptions } from './transport.ts';
-import { bundleClient } from './tree-client.ts';
+import { bundleClient } from './bundle-client.ts';
 
 export interface JournalOptions {
   /** How many of the last lines to return. Null returns all of them. */

@@ -10,7 +10,7 @@ export {
   urlOfAddress,
   WrongClusterError,
 } from './join-cluster.ts';
-export { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from './tree-bodies.ts';
+export { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from './bundle-bodies.ts';
 export type { EventsQuery } from './read-events.ts';
 export { streamEventsWithRetry } from './resume-events.ts';
 export { startRemoteExec } from './remote-run.ts';

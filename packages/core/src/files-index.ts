@@ -47,30 +47,30 @@ export {
   recordedBundleDigest,
   withMergedBundles,
   withOwnBundles,
-} from './files/tree-lines.ts';
-export type { SourceWithDigest } from './files/tree-lines.ts';
+} from './files/bundle-lines.ts';
+export type { SourceWithDigest } from './files/bundle-lines.ts';
 export {
   needsHostsFile,
   addBundleMounts,
   bundleImageRepository,
   withSharedSelinuxLabel,
-} from './files/tree-mounts.ts';
-export type { ImageInBundle } from './files/tree-mounts.ts';
+} from './files/bundle-mounts.ts';
+export type { ImageInBundle } from './files/bundle-mounts.ts';
 export type {
   BundleCopyRegistry,
   ClusterBundleRecords,
   BundleSourceMachine,
 } from './interfaces/copy-registry.ts';
-export type { BundleRegistry } from './interfaces/tree-registry.ts';
+export type { BundleRegistry } from './interfaces/bundle-registry.ts';
 export type {
   AddBundleOptions,
   BundleContentStream,
   BundleStore,
   BundleProvider,
   BundleMountHost,
-} from './interfaces/tree-store.ts';
+} from './interfaces/bundle-store.ts';
 export { checkFilesOption, mountLayoutProblems } from './lint/check-files.ts';
-export { isSpareBundleCopy } from './model/tree.ts';
+export { isSpareBundleCopy } from './model/bundle.ts';
 export type {
   Digest,
   BundleReplicas,
@@ -78,6 +78,6 @@ export type {
   BundleCopyRecord,
   BundleSize,
   BundleReplicationStatus,
-} from './model/tree.ts';
+} from './model/bundle.ts';
 export { describeDownload } from './model/unit-state.ts';
 export type { PendingDownload } from './model/unit-state.ts';

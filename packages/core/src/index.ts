@@ -85,7 +85,7 @@ export type {
   RescheduleHistory,
   AssignmentRole,
 } from './model/assignment.ts';
-export { blueGreenStages, changeFailureCodes, waitsForTurn } from './model/change.ts';
+export { blueGreenStages, changeFailureCodes, waitsForTurn } from './model/rolling-update.ts';
 export type {
   RollingUpdate,
   RollingUpdateFields,
@@ -93,7 +93,7 @@ export type {
   ChangeFailure,
   ChangeWrite,
   RollingRequestGroup,
-} from './model/change.ts';
+} from './model/rolling-update.ts';
 export { checkStatuses, parseCheckState, parseCrashRecord } from './model/check-state.ts';
 export type { ProbeFailure, HealthCheckState, Crash, Probe } from './model/check-state.ts';
 export { packingStrategies } from './model/cluster.ts';
@@ -113,8 +113,8 @@ export {
 export type { ProcessExit } from './model/exit-status.ts';
 export { knowsFeature, machinesTooOldFor } from './model/feature-versions.ts';
 export type { VersionedFeature } from './model/feature-versions.ts';
-export type { StickyPin, StickyPinFields } from './model/home.ts';
-export { dataMoveHelperPrefix } from './model/home.ts';
+export type { StickyPin, StickyPinFields } from './model/pin.ts';
+export { dataMoveHelperPrefix } from './model/pin.ts';
 export { stateDirectoriesOf } from './options/sticky.ts';
 export { unique } from './options/option-values.ts';
 export {
@@ -427,12 +427,12 @@ export type { UnitFacts } from './unit-facts/unit-facts.ts';
 // The condition of units and of the cluster, and the host names of units.
 export { processActivityOf, isActive, isDown } from './status/activity.ts';
 export type { ActiveAndSubState } from './status/activity.ts';
-export { clusterProblemCodes, clusterProblemsOf, compactionRemedy } from './status/causes.ts';
+export { clusterProblemCodes, clusterProblemsOf, compactionRemedy } from './status/problems.ts';
 export {
   describeChangeFailure,
   describeHaltedChange,
   describeRollback,
-} from './status/change-causes.ts';
+} from './status/rolling-update-problems.ts';
 export {
   conditionOf,
   copyConditions,
@@ -465,7 +465,7 @@ export {
   failureStatusText,
   describeFlapping,
 } from './status/failure-phrases.ts';
-export { stalledStartMs } from './status/service-causes.ts';
+export { stalledStartMs } from './status/service-problems.ts';
 export { mergeTimerHistory } from './status/timer-history.ts';
 export { hostsFileLines } from './names/hosts-lines.ts';
 export { buildHostNameTable } from './names/name-table.ts';

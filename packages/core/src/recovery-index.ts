@@ -110,5 +110,5 @@ export {
   adviceForKeptCredential,
   unrestoredMachineAddresses,
   twoClustersRemedy,
-} from './status/restore-causes.ts';
-export { rebootsAsPlanned } from './status/server-causes.ts';
+} from './status/restore-problems.ts';
+export { rebootsAsPlanned } from './status/server-problems.ts';

@@ -9,7 +9,7 @@ import { createClock } from '../../host/src/runtime/clock.ts';
 import { listMetrics } from '../../telemetry/src/metric-list.ts';
 import { createMetrics } from '../../telemetry/src/metrics.ts';
 import type { Metrics } from '../../telemetry/src/metrics.ts';
-import { MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 
 const read = (path: string): string => readFileSync(join(__dirname, '../../..', path), 'utf8');
 

@@ -1,5 +1,5 @@
-export { openBundleStore } from './store/tree-store.ts';
+export { openBundleStore } from './store/bundle-store.ts';
 export { inflate } from './stream/inflate.ts';
 export { gzipFileStream } from './stream/pack.ts';
 export type { FileChunkReader } from './stream/pack.ts';
-export { MemoryBundleStore } from './store/memory-tree-store.ts';
+export { MemoryBundleStore } from './store/memory-bundle-store.ts';

@@ -15,7 +15,7 @@ import type * as runs from './schemas/run-schemas.ts';
 import type { BodyOf } from './schemas/schema.ts';
 import type * as servers from './schemas/server-responses.ts';
 import type * as timers from './schemas/timer-responses.ts';
-import type * as bundles from './schemas/tree-schemas.ts';
+import type * as bundles from './schemas/bundle-schemas.ts';
 import type * as units from './schemas/unit-responses.ts';
 import type * as updates from './schemas/update-schemas.ts';
 import type * as use from './schemas/use-schemas.ts';

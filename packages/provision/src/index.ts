@@ -1,15 +1,15 @@
 export { createCredentialController, credentialFetcher } from './credentials/create-controller.ts';
 export { openCredentialFiles } from './credentials/credential-files.ts';
-export { createBundleService } from './files/create-tree-service.ts';
-export type { BundleService } from './files/create-tree-service.ts';
-export { LocalBundleManager } from './files/machine-trees.ts';
+export { createBundleService } from './files/create-bundle-service.ts';
+export type { BundleService } from './files/create-bundle-service.ts';
+export { LocalBundleManager } from './files/machine-bundles.ts';
 export { removeBundleStore, bundleStoreDirectory, listStoredBundles } from './files/store-files.ts';
 export type {
   BundleTimestampsByDigest,
   MachineBundlesOptions,
   RemoteBundleReader,
-} from './files/tree-parts.ts';
-export { assignedBundles, bundleDigestsInText } from './files/trees-in-use.ts';
+} from './files/bundle-parts.ts';
+export { assignedBundles, bundleDigestsInText } from './files/bundles-in-use.ts';
 export { createIsolationController } from './isolation/isolation-controller.ts';
 export type { IsolationController } from './isolation/isolation-controller.ts';
 export { openIsolationFirewall } from './isolation/nftables.ts';

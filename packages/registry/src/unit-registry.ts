@@ -26,7 +26,7 @@ import { keptCopiesOf } from '@muster/core/recovery';
 import type { KeptCopy, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import type { RouteClaimWrite } from '@muster/core/routes';
 import { writeWithDomainClaim } from './records/claim-writes.ts';
-import { encodeRollingUpdate, parseRollingUpdate } from './records/change-codec.ts';
+import { encodeRollingUpdate, parseRollingUpdate } from './records/rolling-update-codec.ts';
 import {
   recordWrite,
   unconditionalWrite,
@@ -45,7 +45,7 @@ import {
 import { encodeAudit } from './records/audit-codec.ts';
 import { EtcdCredentialRegistry } from './features/credential-registry.ts';
 import { createAlertRegistry } from './features/notify-registry.ts';
-import { EtcdBundleRegistry } from './features/tree-registry.ts';
+import { EtcdBundleRegistry } from './features/bundle-registry.ts';
 import { parseRouteCa } from './records/route-codec.ts';
 import { parseUnitState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';

@@ -34,7 +34,7 @@ import { Trace } from './trace.ts';
 import { FaultHistory } from './faults/fault-history.ts';
 import { World } from './world.ts';
 import type { Assignment } from './world.ts';
-import { PinChecker } from './checks/home-checker.ts';
+import { PinChecker } from './checks/pin-checker.ts';
 import { OnceChecker } from './checks/once-checker.ts';
 import type { Outcome, SimulationOptions } from './run.ts';
 

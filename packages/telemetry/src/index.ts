@@ -3,5 +3,5 @@ export type { DaemonLog, RootLog } from './log.ts';
 export { createMetrics } from './metrics.ts';
 export type { Metrics } from './metrics.ts';
 export { OutageLog } from './outage-log.ts';
-export type { BundleMetricsRecorder } from './tree-metrics.ts';
+export type { BundleMetricsRecorder } from './bundle-metrics.ts';
 export { createProjectLookup } from './unit-projects.ts';

@@ -12,8 +12,8 @@ import { addProcessMetrics } from './process-metrics.ts';
 import { addRouteMetrics } from './route-metrics.ts';
 import { addServerMetrics } from './server-metrics.ts';
 import type { ServerMetricSource } from './server-metrics.ts';
-import { bundleMetrics } from './tree-metrics.ts';
-import type { BundleMetricsRecorder } from './tree-metrics.ts';
+import { bundleMetrics } from './bundle-metrics.ts';
+import type { BundleMetricsRecorder } from './bundle-metrics.ts';
 import { unitMetrics } from './unit-metrics.ts';
 import type { UsageMetricSource } from './unit-metrics.ts';
 

@@ -1,7 +1,7 @@
 import { RoutedCluster, shop } from '../../api/src/testing/routed-cluster.ts';
 import { realClock } from '../../registry/src/store/real-clock.ts';
 import { countMaintenanceAndMoves } from '../../scheduler/src/leader/plan-counts.ts';
-import { MadeUpCluster } from '../../web/src/testing/made-up-cluster.ts';
+import { MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { createMetrics } from './metrics.ts';
 
 let made: MadeUpCluster;

@@ -4,7 +4,7 @@ import { request } from 'node:http';
 import type { RequestOptions } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { apiOperations } from '../../api/src/operations.ts';
-import { idOf, MadeUpCluster } from './testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { pageBytes } from './testing/page-size.ts';
 import { startWeb } from './testing/web-process.ts';
 import type { WebProcess } from './testing/web-process.ts';

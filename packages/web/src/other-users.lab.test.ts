@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
-import { MadeUpCluster } from './testing/made-up-cluster.ts';
+import { MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { startWeb } from './testing/web-process.ts';
 
 /* This needs no machines, but root, as the lab does. */

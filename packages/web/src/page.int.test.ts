@@ -4,7 +4,7 @@ import { RoutedCluster, shop } from '../../api/src/testing/routed-cluster.ts';
 import { TestSshd } from '../../cli/src/testing/sshd.ts';
 import { createKeyBuilder } from '../../registry/src/records/keys.ts';
 import { go, launchBrowser, openTab, sees, takeListBytes, until } from './testing/browser.ts';
-import { idOf, MadeUpCluster } from './testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 import { startProxy } from './testing/proxy.ts';
 import { startWeb } from './testing/web-process.ts';
 import type { WebProcess } from './testing/web-process.ts';

@@ -9,7 +9,7 @@ import { HttpError } from '../http/http-error.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { renderCluster, renderRebalance } from '../render/render.ts';
-import { renderRollingUpdates } from '../render/rolling-changes.ts';
+import { renderRollingUpdates } from '../render/rolling-updates.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { clusterOperations } from './operations.ts';
 import { writeSchedulerPolicy } from './write-policy.ts';

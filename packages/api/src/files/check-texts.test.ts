@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
-import { TestBundle } from '../testing/keepers.ts';
+import { TestBundle } from '../testing/bundle-replicas.ts';
 
 const keys = createKeyBuilder('/muster');
 const shop = new TestBundle({ web: 'program' });

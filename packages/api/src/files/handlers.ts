@@ -6,7 +6,7 @@ import {
   bundleDigest,
   localBundleQuery,
   bundleUploadQuery,
-} from '@muster/protocol/schemas/tree-schemas';
+} from '@muster/protocol/schemas/bundle-schemas';
 import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
 import { addAuditFields } from '../http/audit.ts';
 import type { Caller } from '../http/caller.ts';
@@ -22,14 +22,14 @@ import { validateBody, validateQuery } from '../v1/check-body.ts';
 import { tryMachinesInOrder } from './ask-machines.ts';
 import type { BundleOperation } from './ask-machines.ts';
 import { machinesWithBundle, rankReplicasForUpload } from './holders.ts';
-import { waitForAnyReplica, storeAndReplicateBundle, noBundleReplicaError } from './keep-tree.ts';
+import { waitForAnyReplica, storeAndReplicateBundle, noBundleReplicaError } from './keep-bundle.ts';
 import type { fileOperations } from './operations.ts';
 import {
   renderProjectBundles,
   renderBundle,
   renderBundles,
   scopeDownloadKeysToProject,
-} from './render-trees.ts';
+} from './render-bundles.ts';
 
 /** One request about the content of a bundle. */
 interface BundleRequest extends ApiContext {

@@ -8,7 +8,7 @@ import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { tryMachinesInOrder } from './ask-machines.ts';
 import { rankReplicasForUpload } from './holders.ts';
-import { noBundleReplicaError, storeAndReplicateBundle } from './keep-tree.ts';
+import { noBundleReplicaError, storeAndReplicateBundle } from './keep-bundle.ts';
 
 /** Describes a bundle that has a unit's own files, and the assets of its earlier versions. */
 export interface AssetMerge {

@@ -1,5 +1,5 @@
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
-import * as schemas from '@muster/protocol/schemas/tree-schemas';
+import * as schemas from '@muster/protocol/schemas/bundle-schemas';
 import { binaryContentType } from '../http/transfer.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 

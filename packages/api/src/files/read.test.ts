@@ -5,7 +5,7 @@ import type { ApiClient } from '@muster/client';
 import { buildSelection } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
 import { createPeers } from '../http/peers.ts';
-import { TestBundle } from '../testing/keepers.ts';
+import { TestBundle } from '../testing/bundle-replicas.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
 import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';
 

@@ -5,7 +5,7 @@ import { createApiClient } from '@muster/client';
 import { selectedFiles, buildSelection } from '@muster/core/files';
 import type { BundleContentStream } from '@muster/core/files';
 import { until } from '../../../registry/src/testing/fixture.ts';
-import { TestBundle } from '../testing/keepers.ts';
+import { TestBundle } from '../testing/bundle-replicas.ts';
 import { first, second, third, useKeepingCluster } from '../testing/keeping-cluster.ts';
 
 const cluster = useKeepingCluster();

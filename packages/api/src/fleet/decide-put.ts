@@ -9,7 +9,7 @@ import {
 import type { RollingUpdate, Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';
-import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
+import { storedFailureOfUnitFile } from '../rolling-updates/failed-file.ts';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
 import type {
   CheckedUnitRequest,

@@ -8,7 +8,7 @@ import type {
   StoredUnitDetail,
 } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { readApplicableChanges } from '../changes/failed-file.ts';
+import { readApplicableChanges } from '../rolling-updates/failed-file.ts';
 import { checkFileProtectBundles, withBundleGcGuard } from '../files/check-texts.ts';
 import { requestOrigin } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';

@@ -22,7 +22,7 @@ import {
   readMetadataPatch,
   unitNameInPath,
 } from '../v1/read-request.ts';
-import { renderPins } from './homes.ts';
+import { renderPins } from './pins.ts';
 import { machineNamesWithoutEtcd, renderMachineNames } from './machine-names.ts';
 import { requestUnitMove } from './move-unit.ts';
 import { dataMoveQuery } from './operations.ts';

@@ -8,7 +8,7 @@ import {
 import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import { noteAgainstPin } from '@muster/core/recovery';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
-import { unitsRolledBackByMove } from '../changes/failed-file.ts';
+import { unitsRolledBackByMove } from '../rolling-updates/failed-file.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { PlanningWriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';

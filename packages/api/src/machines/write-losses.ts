@@ -6,7 +6,7 @@ import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { waitForView } from '../lists/list-snapshot.ts';
 import { isMachineAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
-import { stickyPinsOnMachine } from './homes.ts';
+import { stickyPinsOnMachine } from './pins.ts';
 
 /** How long the response waits for the leader to forget a machine. */
 const forgetMs = 10_000;

@@ -4,7 +4,7 @@ import type { CordonBody, CordonRequest, DrainBegunBody, DrainRequest } from '@m
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { assertFeatureSupported, olderVersionProblem } from '../http/assert-supported.ts';
-import { unitsRolledBackByMove } from '../changes/failed-file.ts';
+import { unitsRolledBackByMove } from '../rolling-updates/failed-file.ts';
 import { HttpError } from '../http/http-error.ts';
 
 type Content = Omit<Maintenance, 'machine' | 'modRevision'>;

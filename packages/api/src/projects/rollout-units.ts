@@ -29,7 +29,7 @@ import type {
 } from '@muster/core';
 import { keptCopyNote, keptCopyBlocksDestroy } from '@muster/core/recovery';
 import type { RolloutBody } from '@muster/protocol';
-import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
+import { leaderSupportsChangeRecords } from '../rolling-updates/failed-file.ts';
 import { plannedPlacementOf, pruneHint } from './placements.ts';
 
 export type RolloutUnitProgress = RolloutBody['units'][number] & {

@@ -1,6 +1,6 @@
 import type { ClusterProblemsBody, RoutesBody } from '@muster/protocol';
 import { until } from '../../../registry/src/testing/fixture.ts';
-import { idOf, MadeUpCluster } from '../../../web/src/testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { RoutedCluster, shop } from '../testing/routed-cluster.ts';
 
 const has = (text: string): unknown => expect.stringContaining(text);

@@ -12,7 +12,7 @@ import { splitPathAndQuery } from '../http/request-target.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer, ApiServerOptions } from '../server.ts';
 import { answerFault } from './answer-schemas.ts';
-import { TestBundleReplicas } from './keepers.ts';
+import { TestBundleReplicas } from './bundle-replicas.ts';
 
 export const here = 'a'.repeat(32);
 

@@ -3,8 +3,8 @@ import type { ProxyReport, RouteCertificate, RouteHost } from '@muster/core/rout
 import { encodeAddress, encodeCredential } from '../../../registry/src/records/discovery-codec.ts';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeRouteHost } from '../../../registry/src/records/route-codec.ts';
-import { idOf } from '../../../web/src/testing/made-up-cluster.ts';
-import type { MadeUpCluster } from '../../../web/src/testing/made-up-cluster.ts';
+import { idOf } from './made-up-cluster.ts';
+import type { MadeUpCluster } from './made-up-cluster.ts';
 
 const keys = createKeyBuilder('/muster');
 const dayMs = 86_400_000;

@@ -26,7 +26,7 @@ import { createPeers } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';
-import { TestBundleReplicas } from './keepers.ts';
+import { TestBundleReplicas } from './bundle-replicas.ts';
 import { ProcessRunner } from './process-runner.ts';
 
 export const firstId = 'a'.repeat(32);

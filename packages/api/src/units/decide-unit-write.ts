@@ -16,7 +16,7 @@ import type {
   UnitWrite,
 } from '@muster/core';
 import type { KeptCopy } from '@muster/core/recovery';
-import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
+import { storedFailureOfUnitFile } from '../rolling-updates/failed-file.ts';
 import { unitRefusal } from '../http/http-error.ts';
 import type { UnitRefusal } from '../http/http-error.ts';
 import type { UnitPlacements } from './unit-placements.ts';

@@ -8,7 +8,7 @@ import {
   templateOf,
 } from '@muster/core';
 import type { ChangeFailure, ClusterSnapshot, Unit } from '@muster/core';
-import { leaderSupportsChangeRecords } from '../changes/failed-file.ts';
+import { leaderSupportsChangeRecords } from '../rolling-updates/failed-file.ts';
 import { waitOutcome } from './wait-outcome.ts';
 import type { AwaitedUnit, WaitOutcome } from './wait-outcome.ts';
 

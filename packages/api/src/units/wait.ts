@@ -14,7 +14,7 @@ import type {
   PlacementExplainer,
 } from '@muster/core';
 import type { WaitProgressLine, WaitRequest } from '@muster/protocol';
-import { storedFailureOfUnitFile } from '../changes/failed-file.ts';
+import { storedFailureOfUnitFile } from '../rolling-updates/failed-file.ts';
 import { canGlobalUnitRun } from '../render/global-machines.ts';
 import { RollingFailureDetector } from './rolling-failures.ts';
 import { waitOutcome } from './wait-outcome.ts';

@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto';
 import { unitFactsOf, StoreFullError } from '@muster/core';
 import type { Origin, Unit, UnitRegistry } from '@muster/core';
 import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
-import { failedChangeFields } from '../changes/change-notes.ts';
-import { readApplicableChanges } from '../changes/failed-file.ts';
+import { failedChangeFields } from '../rolling-updates/change-notes.ts';
+import { readApplicableChanges } from '../rolling-updates/failed-file.ts';
 import {
   protectBundlesFromGc,
   withBundleGcGuard,

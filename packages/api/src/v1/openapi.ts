@@ -6,7 +6,7 @@ import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
-import { bundleDigest } from '@muster/protocol/schemas/tree-schemas';
+import { bundleDigest } from '@muster/protocol/schemas/bundle-schemas';
 import { updateGroupName } from '@muster/protocol/schemas/update-schemas';
 import { allowsDeployers, isMutatingRequest } from '../http/permission.ts';
 import type { EndpointAccessRule } from '../http/permission.ts';

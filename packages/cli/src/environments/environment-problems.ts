@@ -6,8 +6,8 @@ import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { isInLibrary } from '../files/content-checks.ts';
 import type { XFilesDigestWriter } from '../files/files-resolver.ts';
-import { displayPath } from '../files/local-tree.ts';
-import type { LocalBundle } from '../files/local-tree.ts';
+import { displayPath } from '../files/local-bundle.ts';
+import type { LocalBundle } from '../files/local-bundle.ts';
 import type { Environment } from './environment.ts';
 import {
   describeMention,

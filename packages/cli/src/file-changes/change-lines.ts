@@ -6,7 +6,7 @@ import {
   shorten,
   formatByteSize,
 } from '../output/plain-text.ts';
-import type { FileChange, BundleChange, BundleComparison } from './compare-trees.ts';
+import type { FileChange, BundleChange, BundleComparison } from './compare-bundles.ts';
 
 export const maxListedFiles = 20;
 const mostDiffLines = 20;

@@ -7,10 +7,10 @@ import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { inflate, gzipFileStream } from '@muster/files';
 import { notIgnoredByGit } from '../directory/read-commit.ts';
 import { mayHoldSecret } from '../files/content-checks.ts';
-import type { LocalBundles } from '../files/local-tree.ts';
+import type { LocalBundles } from '../files/local-bundle.ts';
 import { maxListedFiles } from './change-lines.ts';
-import { compareBundles, bundlePairKey } from './compare-trees.ts';
-import type { FileChange, BundleChange, BundleDigestPair } from './compare-trees.ts';
+import { compareBundles, bundlePairKey } from './compare-bundles.ts';
+import type { FileChange, BundleChange, BundleDigestPair } from './compare-bundles.ts';
 
 /** Gives access to a plan's bundles. A bundle that is not local is fetched from the cluster. */
 export interface PlanBundleSources {

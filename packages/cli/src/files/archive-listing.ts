@@ -4,10 +4,10 @@ import { formatBytes } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
 import type { FileSourceEntry, FileSourceListing } from './listing.ts';
-import { FileSourceError } from './local-tree.ts';
+import { FileSourceError } from './local-bundle.ts';
 import { parseArchive, unsupportedArchiveError } from './parse-archive.ts';
 import type { ByteChunks } from './parse-archive.ts';
-import { exceededBundleLimit } from './read-tree.ts';
+import { exceededBundleLimit } from './read-bundle.ts';
 import type { SpoolFile } from './spool.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 

@@ -25,8 +25,8 @@ import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '../testing/write-files.ts';
 import { listTarArchive } from './archive-listing.ts';
 import type { FileSourceLocator } from './listing.ts';
-import { FileSourceError } from './local-tree.ts';
-import type { LocalBundle } from './local-tree.ts';
+import { FileSourceError } from './local-bundle.ts';
+import type { LocalBundle } from './local-bundle.ts';
 import { SpoolFile } from './spool.ts';
 import { TransferProgress } from './transfer-progress.ts';
 

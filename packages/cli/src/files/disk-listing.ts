@@ -23,7 +23,7 @@ import {
   readChunkBytes,
 } from './listing.ts';
 import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from './listing.ts';
-import { MissingSourceError, FileSourceError } from './local-tree.ts';
+import { MissingSourceError, FileSourceError } from './local-bundle.ts';
 
 /** Finds sources on disk. With `isConfined`, they must be inside the unit file's repository. */
 export function diskSourceLocator(isConfined: boolean): FileSourceLocator {

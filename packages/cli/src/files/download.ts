@@ -6,7 +6,7 @@ import { bundleLimits } from '@muster/core/files';
 import { looksExecutable } from './content-checks.ts';
 import { emptySourceEntry } from './listing.ts';
 import type { FileSourceListing } from './listing.ts';
-import { FileSourceError } from './local-tree.ts';
+import { FileSourceError } from './local-bundle.ts';
 import type { SpoolFile } from './spool.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 

@@ -19,9 +19,9 @@ import {
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { FileLocation } from '../directory/problems.ts';
-import { displayPath, MissingSourceError, FileSourceError } from './local-tree.ts';
-import type { LocalBundle } from './local-tree.ts';
-import { manifestOf } from './read-tree.ts';
+import { displayPath, MissingSourceError, FileSourceError } from './local-bundle.ts';
+import type { LocalBundle } from './local-bundle.ts';
+import { manifestOf } from './read-bundle.ts';
 import { FileSourceReader } from './source-reader.ts';
 import type { FileSourceOptions } from './source-reader.ts';
 

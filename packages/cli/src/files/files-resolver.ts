@@ -7,9 +7,9 @@ import { DirectoryError, formatProblem } from '../directory/problems.ts';
 import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
 import type { DirectoryUnit } from '../directory/read-directory.ts';
 import type { FileSourceResolver } from './file-source-resolver.ts';
-import type { LocalBundle, LocalBundles } from './local-tree.ts';
+import type { LocalBundle, LocalBundles } from './local-bundle.ts';
 import type { FileSourceOptions } from './source-reader.ts';
-import type * as Uploader from './upload-trees.ts';
+import type * as Uploader from './upload-bundles.ts';
 
 type Options = readonly OptionWithLocation[];
 
@@ -92,7 +92,7 @@ export class XFilesDigestWriter {
 
 /** Loads the upload code on demand, because most commands have no bundles to send. */
 export function importBundleUploader(): Promise<typeof Uploader> {
-  return import('./upload-trees.ts');
+  return import('./upload-bundles.ts');
 }
 
 /** Uploads the bundles that the cluster lacks, if any, and then calls `store`. */

@@ -4,7 +4,7 @@ import { Parser } from 'tar/parse';
 import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
-import { FileSourceError } from './local-tree.ts';
+import { FileSourceError } from './local-bundle.ts';
 
 export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 

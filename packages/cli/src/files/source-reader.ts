@@ -14,13 +14,13 @@ import { download, listDownloadedFile } from './download.ts';
 import { isFinderMetadata } from './ignore-rules.ts';
 import { emptySourceEntry } from './listing.ts';
 import type { FileSourceListing, FileSourceLocator } from './listing.ts';
-import { changedWhileReadMessage, FileSourceError } from './local-tree.ts';
-import type { LocalBundle } from './local-tree.ts';
+import { changedWhileReadMessage, FileSourceError } from './local-bundle.ts';
+import type { LocalBundle } from './local-bundle.ts';
 import type { ByteChunks } from './parse-archive.ts';
-import { readBundle } from './read-tree.ts';
+import { readBundle } from './read-bundle.ts';
 import { SpoolFile } from './spool.ts';
 import { TransferProgress } from './transfer-progress.ts';
-import { nullIfForbidden } from './upload-trees.ts';
+import { nullIfForbidden } from './upload-bundles.ts';
 
 export interface FileSourceOptions {
   readonly terminal: Terminal;

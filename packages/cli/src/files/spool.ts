@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { succeeds } from '@muster/core';
 import { describeFsError } from '../args/file-problem.ts';
 import { readChunkBytes } from './listing.ts';
-import { FileSourceError } from './local-tree.ts';
+import { FileSourceError } from './local-bundle.ts';
 
 /**
  * An append-only temporary file for downloads and for the contents of archives and commits. It is

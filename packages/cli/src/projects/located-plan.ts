@@ -1,5 +1,5 @@
 import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
-import type { BundleChange, BundleDigestPair } from '../file-changes/compare-trees.ts';
+import type { BundleChange, BundleDigestPair } from '../file-changes/compare-bundles.ts';
 
 /** A position in the user's files. */
 interface PlanFileLocation {

@@ -2,7 +2,7 @@ import { tryParseUnitFile, templateOf } from '@muster/core';
 import { xFilesSectionName, mayHaveBundles, readBundleLine } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import type { BundleDigestPair } from '../file-changes/compare-trees.ts';
+import type { BundleDigestPair } from '../file-changes/compare-bundles.ts';
 import type { PlanBundleSources } from '../file-changes/read-changes.ts';
 import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
 

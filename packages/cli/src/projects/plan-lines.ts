@@ -1,8 +1,8 @@
 import { parseUnitName, templateOf } from '@muster/core';
 import { xFilesSectionName } from '@muster/core/files';
 import { bundleChangeLines } from '../file-changes/change-lines.ts';
-import { bundlePairKey } from '../file-changes/compare-trees.ts';
-import type { BundleChange } from '../file-changes/compare-trees.ts';
+import { bundlePairKey } from '../file-changes/compare-bundles.ts';
+import type { BundleChange } from '../file-changes/compare-bundles.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
 import { pluralize, escapeControls, formatByteSize } from '../output/plain-text.ts';

@@ -1,5 +1,5 @@
 import type { CommandContext } from '../connection/context.ts';
-import { clusterProblemLines } from '../output/cause-lines.ts';
+import { clusterProblemLines } from '../output/problem-lines.ts';
 import { machineCell, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls, pluralize } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';

@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 import { describeFsError } from '../args/file-problem.ts';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from '../files/listing.ts';
 import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from '../files/listing.ts';
-import { MissingSourceError, FileSourceError } from '../files/local-tree.ts';
+import { MissingSourceError, FileSourceError } from '../files/local-bundle.ts';
 import { SpoolFile } from '../files/spool.ts';
 import { maxSymlinkTargetBytes } from './commit-tree.ts';
 import type { GitCommitFiles, GitTreeEntry } from './commit-tree.ts';

@@ -11,7 +11,7 @@ import type { CommandContext } from '../connection/context.ts';
 import { readUnitDirectories } from '../directory/read-directory.ts';
 import { selectDeployment } from '../environments/select-environment.ts';
 import { importBundleUploader, storeAfterBundleUpload } from '../files/files-resolver.ts';
-import type { UploadContext } from '../files/upload-trees.ts';
+import type { UploadContext } from '../files/upload-bundles.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';

@@ -6,7 +6,7 @@ import { createApiServer } from '@muster/api';
 import type { ApiServer, BackupStreamFactory } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { UnitInspector } from '@muster/core';
-import { TestBundleReplicas } from '../../../api/src/testing/keepers.ts';
+import { TestBundleReplicas } from '../../../api/src/testing/bundle-replicas.ts';
 import { KeptCopies } from '../../../api/src/testing/kept-copies.ts';
 import { ProcessRunner, until } from '../../../api/src/testing/process-runner.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';

@@ -23,7 +23,7 @@ import {
   importBundleUploader,
   storeAfterBundleUpload,
 } from '../files/files-resolver.ts';
-import type { LocalBundles } from '../files/local-tree.ts';
+import type { LocalBundles } from '../files/local-bundle.ts';
 import { createUnitReporter, waitTimeoutMs } from '../progress/change-options.ts';
 import type { UnitWaitOptions } from '../progress/change-options.ts';
 import { splitWaitedAndTriggered, throwOnConflicts } from './change-units.ts';

@@ -3,7 +3,7 @@ import { groupBy } from '@muster/core';
 import { xFilesSectionName } from '@muster/core/files';
 import type { PlannedUnitChangeBody as Change } from '@muster/protocol';
 import { bundleChangeLines } from '../file-changes/change-lines.ts';
-import { bundlePairKey } from '../file-changes/compare-trees.ts';
+import { bundlePairKey } from '../file-changes/compare-bundles.ts';
 import { readBundleChanges } from '../file-changes/read-changes.ts';
 import { groupInOrder, shortNameList } from '../output/fold-names.ts';
 import { unknownLocation } from '../projects/located-plan.ts';

@@ -1,5 +1,5 @@
 import { createApiClient } from '@muster/client';
-import { MadeUpCluster } from '../../../web/src/testing/made-up-cluster.ts';
+import { MadeUpCluster } from '../../../api/src/testing/made-up-cluster.ts';
 import { readAboutProject } from './project-calls.ts';
 
 test('the plan of an undo says how to remove the units that it leaves', async () => {

@@ -1,6 +1,6 @@
 import { directorySpecifiers, pathBelow } from '../files/paths.ts';
 import { readFileSources } from '../files/sources.ts';
-import { ownBundlePrefix, readBundleLine } from '../files/tree-lines.ts';
+import { ownBundlePrefix, readBundleLine } from '../files/bundle-lines.ts';
 import { autoPort } from '../model/route.ts';
 import { readHealthCheck } from '../options/health-check.ts';
 import { fleetSection, lastFleetLine } from '../options/option-values.ts';

@@ -1,6 +1,6 @@
 import type { UnitFile } from '../unit-file/parser.ts';
 import { assetPathsOf } from './assets.ts';
-import { sourcesWithDigests, sourcesForArchitecture } from './tree-lines.ts';
+import { sourcesWithDigests, sourcesForArchitecture } from './bundle-lines.ts';
 
 /** The requirements that a unit's `Files=` place on a machine. */
 export interface BundleArchitectures {

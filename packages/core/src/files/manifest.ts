@@ -1,6 +1,6 @@
 import { isUtf8 } from 'node:buffer';
 import { hash } from 'node:crypto';
-import type { Digest, BundleSize } from '../model/tree.ts';
+import type { Digest, BundleSize } from '../model/bundle.ts';
 import { InvalidInputError, tryOrNull } from '../runtime/errors.ts';
 
 export const bundleLimits = {

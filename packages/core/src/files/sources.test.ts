@@ -5,7 +5,7 @@ import {
   sourcesForArchitecture,
   bundleLineFor,
   bundlesNamedIn,
-} from './tree-lines.ts';
+} from './bundle-lines.ts';
 
 const sum = 'ab'.repeat(32);
 const read = (...lines: string[]) =>

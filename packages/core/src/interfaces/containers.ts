@@ -1,5 +1,5 @@
-import type { ImageInBundle } from '../files/tree-mounts.ts';
-import type { Digest } from '../model/tree.ts';
+import type { ImageInBundle } from '../files/bundle-mounts.ts';
+import type { Digest } from '../model/bundle.ts';
 import type { RunningContainer } from '../model/unit-state.ts';
 
 /** The text of a Quadlet unit, with its `Files=` paths pointing into the local bundle store. */

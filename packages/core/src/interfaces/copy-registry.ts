@@ -1,4 +1,4 @@
-import type { Digest, Bundle, BundleReplicationStatus } from '../model/tree.ts';
+import type { Digest, Bundle, BundleReplicationStatus } from '../model/bundle.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
 export interface ClusterBundleRecords {

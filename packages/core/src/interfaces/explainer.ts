@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from './cluster-view.ts';
-import type { StickyPinFields } from '../model/home.ts';
+import type { StickyPinFields } from '../model/pin.ts';
 import type { Unit } from '../model/unit.ts';
 import type { EtcdMember } from '../model/update.ts';
 import type { MoveOrder, RebalancePlan, RequestedMove } from '../model/move.ts';

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
-import type { StickyPinFields } from '../model/home.ts';
+import type { StickyPinFields } from '../model/pin.ts';
 import type { RevisionContent } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';

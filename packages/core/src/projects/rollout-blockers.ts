@@ -1,5 +1,5 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import type { ChangeFailure } from '../model/change.ts';
+import type { ChangeFailure } from '../model/rolling-update.ts';
 import { formatUnitFailure } from '../model/exit-status.ts';
 import type { Project, ProjectRevision, RevisionUnitEntry } from '../model/project.ts';
 import type { Unit } from '../model/unit.ts';

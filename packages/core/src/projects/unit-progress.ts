@@ -1,7 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
-import { waitsForTurn } from '../model/change.ts';
+import { waitsForTurn } from '../model/rolling-update.ts';
 import { describeFailedJobRun, isOnceJobDone } from '../model/job-run.ts';
 import { hasCurrentCounters } from '../model/restart-counters.ts';
 import type { Unit } from '../model/unit.ts';

@@ -4,7 +4,7 @@ import type { SurveyedServer } from '../recovery/servers.ts';
 import type { ProblemEvidence } from './finding.ts';
 import { planEtcdMaintenance } from './maintenance-turn.ts';
 import type { EtcdMaintenanceInput } from './maintenance-turn.ts';
-import { findStuckEtcdMaintenance } from './server-causes.ts';
+import { findStuckEtcdMaintenance } from './server-problems.ts';
 
 interface Traits {
   readonly due?: DueEtcdMaintenance;

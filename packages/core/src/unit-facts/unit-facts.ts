@@ -1,7 +1,7 @@
 import { readConfinedMark } from '../confinement/mark.ts';
 import { withoutSandbox } from '../confinement/sandbox.ts';
-import { sourcesWithDigests, xFilesSectionName, mayHaveBundles } from '../files/tree-lines.ts';
-import type { SourceWithDigest } from '../files/tree-lines.ts';
+import { sourcesWithDigests, xFilesSectionName, mayHaveBundles } from '../files/bundle-lines.ts';
+import type { SourceWithDigest } from '../files/bundle-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { triggeredCompanion } from '../options/companions.ts';
 import { readUnitListOption } from '../options/option-values.ts';

@@ -9,7 +9,7 @@ import { networkInterfaces } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createKey, createRouteCa, issueDomainCertificate, publicKeyOf } from '@muster/trust';
-import { IngressMachine, haproxies } from '../testing/entry-machine.ts';
+import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
 jest.setTimeout(120_000);

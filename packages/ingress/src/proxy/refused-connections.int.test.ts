@@ -2,7 +2,7 @@
 import { once } from 'node:events';
 import type { IncomingMessage } from 'node:http';
 import { surgeNameOf } from '@muster/core';
-import { IngressMachine, haproxies } from '../testing/entry-machine.ts';
+import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
 jest.setTimeout(120_000);

@@ -6,7 +6,7 @@ import * as http2 from 'node:http2';
 import { connect } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { IngressMachine, haproxies } from '../testing/entry-machine.ts';
+import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
 jest.setTimeout(120_000);

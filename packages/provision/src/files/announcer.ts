@@ -1,6 +1,6 @@
 import { Mutex, ReconcileLoop } from '@muster/core';
 import type { Digest } from '@muster/core/files';
-import type { MachineBundlesOptions } from './tree-parts.ts';
+import type { MachineBundlesOptions } from './bundle-parts.ts';
 
 /** How often a non-empty store is listed, to notice bundles that someone has deleted by hand. */
 const listEveryMs = 10_000;

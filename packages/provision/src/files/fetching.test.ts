@@ -2,8 +2,8 @@ import { getEventListeners } from 'node:events';
 import { StoreUnavailableError } from '@muster/core';
 import { selectedFiles } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
-import { hour, minute, BundleCluster, bundleOf } from '../testing/tree-cluster.ts';
-import { TransferRateMonitor } from './tree-fetch.ts';
+import { hour, minute, BundleCluster, bundleOf } from '../testing/bundle-cluster.ts';
+import { TransferRateMonitor } from './bundle-fetch.ts';
 
 const shop = bundleOf('shop', [1_000_000, 1_000_000, 1_000_000]);
 let cluster: BundleCluster;

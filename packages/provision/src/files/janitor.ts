@@ -2,7 +2,7 @@ import { Mutex, ReconcileLoop, untilAborted } from '@muster/core';
 import { isSpareBundleCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { BundleAnnouncer } from './announcer.ts';
-import type { MachineBundlesOptions, BundleTimestamps } from './tree-parts.ts';
+import type { MachineBundlesOptions, BundleTimestamps } from './bundle-parts.ts';
 
 const hourMs = 3600_000;
 const dayMs = 24 * hourMs;

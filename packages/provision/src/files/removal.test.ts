@@ -1,8 +1,8 @@
 import { buildSelection } from '@muster/core/files';
 import type { Manifest } from '@muster/core/files';
 import { MemoryBundleStore } from '@muster/files';
-import { day, hour, minute, BundleCluster, bundleOf } from '../testing/tree-cluster.ts';
-import type { BundleMachine } from '../testing/tree-cluster.ts';
+import { day, hour, minute, BundleCluster, bundleOf } from '../testing/bundle-cluster.ts';
+import type { BundleMachine } from '../testing/bundle-cluster.ts';
 
 const [shop, next] = [bundleOf('shop'), bundleOf('next')];
 const { signal } = new AbortController();

@@ -2,7 +2,7 @@ import { backoffMs, ReconcileLoop } from '@muster/core';
 import { FilesNoSpaceError } from '@muster/core/files';
 import type { Digest, Bundle } from '@muster/core/files';
 import { bundleResyncIntervalMs } from './announcer.ts';
-import type { MachineBundlesOptions } from './tree-parts.ts';
+import type { MachineBundlesOptions } from './bundle-parts.ts';
 
 /**
  * Concurrency limits. `unsafe` bundles still lack enough copies, and an upload is waiting for them,

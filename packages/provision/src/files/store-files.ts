@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isJsonObject, StateFile, fallbackOnErrorCodes } from '@muster/host';
-import type { BundleTimestampsByDigest } from './tree-parts.ts';
+import type { BundleTimestampsByDigest } from './bundle-parts.ts';
 
 export function bundleStoreDirectory(state: string): string {
   return join(state, 'files');

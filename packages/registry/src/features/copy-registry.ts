@@ -9,7 +9,7 @@ import type {
 } from '@muster/core/files';
 import type { PresenceHeartbeat } from '../presence/presence.ts';
 import { parseMachine } from '../records/codec.ts';
-import { parseBundleReplicas } from '../records/tree-codec.ts';
+import { parseBundleReplicas } from '../records/bundle-codec.ts';
 import { inChunks, singleKeyRange, put, remove, unchanged } from '../store/store.ts';
 import type { Compare, KeyRange, StoredKey } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';

@@ -30,7 +30,7 @@ import {
   commitWritesInBatches,
 } from '../records/conditional-writes.ts';
 import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
-import { encodeRollingUpdate } from '../records/change-codec.ts';
+import { encodeRollingUpdate } from '../records/rolling-update-codec.ts';
 import { encodeBrake } from '../records/codec.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader } from '../records/leader-codec.ts';
@@ -42,7 +42,7 @@ import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts
 import { machineLossWrite, unitRecordWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
 import { encodeTimer } from '../records/timer-codec.ts';
-import { encodeBundleReplicas } from '../records/tree-codec.ts';
+import { encodeBundleReplicas } from '../records/bundle-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { leaseRenewIntervalMs } from '../store/renewal-times.ts';
 import { isPermissionDenied, put, remove } from '../store/store.ts';

@@ -1,7 +1,7 @@
 import type { ParseResult, RecordChange } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import { parseHolder } from './access-codec.ts';
-import { parseRollingUpdate } from './change-codec.ts';
+import { parseRollingUpdate } from './rolling-update-codec.ts';
 import { parseAudit } from './audit-codec.ts';
 import * as codec from './codec.ts';
 import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
@@ -22,7 +22,7 @@ import {
 import { parseRuns } from './run-codec.ts';
 import { parseUnitState } from './state-codec.ts';
 import { parseTimer } from './timer-codec.ts';
-import { parseBundleCopy, parseBundleReplicas, parseBundle } from './tree-codec.ts';
+import { parseBundleCopy, parseBundleReplicas, parseBundle } from './bundle-codec.ts';
 import { parseUpdateGroup } from './update-codec.ts';
 
 const hasEvents = true;

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { recordVersion } from '@muster/core';
 import { encodeIdentity } from './access-codec.ts';
 import { encodeAudit } from './audit-codec.ts';
-import { encodeRollingUpdate } from './change-codec.ts';
+import { encodeRollingUpdate } from './rolling-update-codec.ts';
 import * as codec from './codec.ts';
 import { encodeAddress, encodeCredential, putOrRemovePin } from './discovery-codec.ts';
 import { createKeyBuilder } from './keys.ts';
@@ -19,7 +19,7 @@ import { encodeAcmeAccount, encodeRouteHost } from './route-codec.ts';
 import { encodeRuns } from './run-codec.ts';
 import { encodeUnitState } from './state-codec.ts';
 import { encodeTimer } from './timer-codec.ts';
-import { encodeBundleReplicas, encodeBundle } from './tree-codec.ts';
+import { encodeBundleReplicas, encodeBundle } from './bundle-codec.ts';
 import { encodeUpdateGroup } from './update-codec.ts';
 import type { Delete, Put } from '../store/store.ts';
 

@@ -15,7 +15,7 @@ import { parseMachine } from '../records/codec.ts';
 import { parseAddress, parseCredential, parsePin } from '../records/discovery-codec.ts';
 import { parseLimits } from '../records/project-codec.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
-import { parseBundleReplicas, parseBundle } from '../records/tree-codec.ts';
+import { parseBundleReplicas, parseBundle } from '../records/bundle-codec.ts';
 import { singleKeyRange } from '../store/store.ts';
 import type { KeyRange } from '../store/store.ts';
 import type { KeyChange } from './diff.ts';

@@ -14,7 +14,7 @@ import {
   isOnStandby,
   isSurgeCopyServing,
   surgeVersionOf,
-} from '../changes/blue-green.ts';
+} from '../rolling-updates/blue-green.ts';
 import { workloadOf } from '../model/workload.ts';
 import { holderOf, isRunning, reportedState } from '../hosts/unit-status.ts';
 import { addressOf } from '../model/copy-address.ts';

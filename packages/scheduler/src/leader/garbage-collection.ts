@@ -1,7 +1,7 @@
 import { compactionRemedy } from '@muster/core';
 import type { Clock, ClusterSnapshot, ClusterView, Leadership, Log, Revision } from '@muster/core';
 import { isRestorePending, keptCopies } from '@muster/core/recovery';
-import { UnusedBundleTracker } from '../files/unused-trees.ts';
+import { UnusedBundleTracker } from '../files/unused-bundles.ts';
 
 interface GarbageCollectorOptions {
   readonly view: ClusterView;

@@ -10,7 +10,7 @@ import type {
   ReconcilePassMetrics,
   StoreConnectivity,
 } from '@muster/core';
-import type { ReplicaOptions } from '../files/keeper-controller.ts';
+import type { ReplicaOptions } from '../files/bundle-replica-controller.ts';
 import type { SchedulerGauges } from './plan-counts.ts';
 
 export interface SchedulerOptions extends ReplicaOptions {

@@ -1,8 +1,8 @@
 import { maxParallelMoves, ReconcileLoop } from '@muster/core';
 import type { UnitAddressesWrite, MachineLoss, PlacementChange, Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
-import { BundleReplicaController } from '../files/keeper-controller.ts';
-import type { BundleReplicaPlan } from '../files/keeper-controller.ts';
+import { BundleReplicaController } from '../files/bundle-replica-controller.ts';
+import type { BundleReplicaPlan } from '../files/bundle-replica-controller.ts';
 import { RouteHostController } from '../routes/route-host-controller.ts';
 import type { RouteHostWrites } from '../routes/route-host-controller.ts';
 import { TimerController } from '../timers/timer-controller.ts';

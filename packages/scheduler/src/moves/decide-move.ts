@@ -28,7 +28,7 @@ import {
 } from '../selection/group-filter.ts';
 import { bestHost, rolloutPlannedMachine, scorerFor } from '../selection/score.ts';
 import type { BudgetRefusal, DisruptionBudget } from './disruption-budget.ts';
-import { routedCopyStopBlocker } from './entry-machines.ts';
+import { routedCopyStopBlocker } from './ingress-machines.ts';
 import { moveGroupsOn, moveOrderFor } from './move-group.ts';
 import { stoppingUnits } from './successors.ts';
 import type { MoveGroup } from './move-group.ts';

@@ -6,7 +6,7 @@ import { isDownOn, isUp, isUpOn } from '../model/is-up.ts';
 import type { Model } from '../model/model.ts';
 import { allMoves, movingUnits, unitsStoppedBy } from '../model/stored-moves.ts';
 import { copyKey } from '../hosts/copy-key.ts';
-import { proxyStopBlocker, routedCopyStopBlocker } from './entry-machines.ts';
+import { proxyStopBlocker, routedCopyStopBlocker } from './ingress-machines.ts';
 import { missingSuccessorsOf } from './handover-gaps.ts';
 import { isSchedulable } from '../hosts/host.ts';
 

@@ -9,7 +9,7 @@ import {
 import type { RebalanceSimulation } from './better-host.ts';
 import { disruptionBudget } from './disruption-budget.ts';
 import type { DisruptionBudget } from './disruption-budget.ts';
-import { staleProxyRoutesReason } from './entry-machines.ts';
+import { staleProxyRoutesReason } from './ingress-machines.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
 import { mayRebalanceNow, moveGroupsOn, moveOrderFor, rebalanceGroupOf } from './move-group.ts';

@@ -1,6 +1,6 @@
 import { isHolder } from '@muster/core';
 import type { Assignment, Unit } from '@muster/core';
-import { assignmentFor, isSamePlacement, sameAssignment } from '../placement/changes.ts';
+import { assignmentFor, isSamePlacement, sameAssignment } from '../placement/assignment-writes.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { unfitReason } from '../placement/evict.ts';

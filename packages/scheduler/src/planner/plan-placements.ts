@@ -1,7 +1,7 @@
 import { previousDataOwners } from '@muster/core';
 import type { Assignment, PlacementRefusal, Unit } from '@muster/core';
-import { evaluateRollingUpdates, planChangeRecordWrites } from '../changes/plan-changes.ts';
-import { addPlacementChange } from '../placement/changes.ts';
+import { evaluateRollingUpdates, planChangeRecordWrites } from '../rolling-updates/plan-updates.ts';
+import { addPlacementChange } from '../placement/assignment-writes.ts';
 import { assignmentsOf, isMachineForgotten } from '../placement/plan-state.ts';
 import type { DesiredPlacements, PlanState } from '../placement/plan-state.ts';
 import type { Plan, PlanOptions, PendingRelocation } from '../placement/plan.ts';

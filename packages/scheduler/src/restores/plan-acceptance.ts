@@ -8,7 +8,7 @@ import {
 } from '@muster/core/recovery';
 import type { KeptUnitRelocation } from '@muster/core/recovery';
 import type { Model } from '../model/model.ts';
-import { assignmentFor, sameAssignment } from '../placement/changes.ts';
+import { assignmentFor, sameAssignment } from '../placement/assignment-writes.ts';
 import { nextMachineHistory } from '../placement/left-machines.ts';
 
 /**

@@ -11,7 +11,7 @@ import {
 import type { ClusterSnapshot } from '@muster/core';
 import { isKeptCopyReleased, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
 import type { KeptCopy, KeptCopyRelease } from '@muster/core/recovery';
-import { hasRunningAgent } from '../changes/members.ts';
+import { hasRunningAgent } from '../rolling-updates/members.ts';
 import { holderOnOtherMachine, isKeptCopyOverruled } from '../model/kept-units.ts';
 import type { Model } from '../model/model.ts';
 import type { CopyUptimeTimer } from '../placement/up-timer.ts';

@@ -10,9 +10,13 @@ import {
   withoutSurgePrefix,
 } from '@muster/core';
 import type { Origin, Unit, UnitWrite } from '@muster/core';
-import { blueGreenStageIn, isSurgeCopyServing, surgeVersionOf } from '../changes/blue-green.ts';
-import { requirementsOf } from '../changes/faults.ts';
-import { hasRunningAgent } from '../changes/members.ts';
+import {
+  blueGreenStageIn,
+  isSurgeCopyServing,
+  surgeVersionOf,
+} from '../rolling-updates/blue-green.ts';
+import { requirementsOf } from '../rolling-updates/faults.ts';
+import { hasRunningAgent } from '../rolling-updates/members.ts';
 import { workloadOf, instancesOf } from '../model/workload.ts';
 import { describeMissingResource } from '../constraints/resources.ts';
 import {
@@ -24,7 +28,7 @@ import {
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { needsSurgeCopy } from '../model/rolling-units.ts';
-import { staleProxyRoutesReason } from '../moves/entry-machines.ts';
+import { staleProxyRoutesReason } from '../moves/ingress-machines.ts';
 import type { FailedMachineTimes } from '../placement/plan.ts';
 import type { CopyUptimeTimer } from '../placement/up-timer.ts';
 

@@ -1,11 +1,11 @@
 import { blockingFailure, rollingUpdateOf, templateOrName } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import { blueGreenStageIn, isCoveredByEarlierSurgeCopy } from '../changes/blue-green.ts';
+import { blueGreenStageIn, isCoveredByEarlierSurgeCopy } from '../rolling-updates/blue-green.ts';
 import { workloadOf } from '../model/workload.ts';
 import { hasClients, hasFailedOn } from '../hosts/unit-status.ts';
 import { isDownOn, isUp } from '../model/is-up.ts';
 import type { Model } from '../model/model.ts';
-import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { routedCopyStopBlocker } from '../moves/ingress-machines.ts';
 import type { TurnBlocker, TurnDecisionInput } from './turn-context.ts';
 
 /**

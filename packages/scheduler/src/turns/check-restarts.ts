@@ -8,7 +8,7 @@ import type { PlanState } from '../placement/plan-state.ts';
 import { holdersOf } from './turn-context.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { movingUnits } from '../model/stored-moves.ts';
-import { isMarkedForRollback } from '../changes/rollbacks.ts';
+import { isMarkedForRollback } from '../rolling-updates/rollbacks.ts';
 
 const maxIntervalMs = 15 * 60_000;
 

@@ -4,7 +4,7 @@ import { hasFailedOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
 import { credentialsOf, newerCredentials } from '../model/credential-index.ts';
 import type { Model } from '../model/model.ts';
 import { failedMoveBlocker } from './turn-context.ts';
-import { requirementsOf } from '../changes/faults.ts';
+import { requirementsOf } from '../rolling-updates/faults.ts';
 
 /** The decision whether a credential's new value is kept or rolled back. */
 export interface CredentialVerdict {

@@ -10,7 +10,7 @@ import type { Model } from '../model/model.ts';
 import { pendingSpecForMove } from '../model/rolling-units.ts';
 import { disruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
 import type { DisruptionBudget } from '../moves/disruption-budget.ts';
-import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/ingress-machines.ts';
 import { moveOrderFor } from '../moves/move-group.ts';
 import { successorFirstBlocker } from './only-instance.ts';
 import { allowsDowntime, restartReadinessOf } from './readiness.ts';

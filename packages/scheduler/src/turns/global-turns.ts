@@ -5,7 +5,7 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { turnRestartsCopy } from '../model/rolling-units.ts';
 import { disruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
 import { isUpOn } from '../model/is-up.ts';
-import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { proxyStopBlocker, routedCopyStopBlocker } from '../moves/ingress-machines.ts';
 import { decideUnhealthyUpdate } from './unhealthy-turns.ts';
 import {
   changeFailureBlocker,

@@ -1,6 +1,6 @@
 import { processActivityOf, blockingFailure, isHolder } from '@muster/core';
 import type { Assignment, RollingRequestGroup } from '@muster/core';
-import { mayFailureClearSoon } from '../changes/failure-recovery.ts';
+import { mayFailureClearSoon } from '../rolling-updates/failure-recovery.ts';
 import { healthStatusOn, upToDateState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { isMoveForLatestChange } from '../moves/move-progress.ts';

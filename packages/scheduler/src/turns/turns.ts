@@ -18,7 +18,7 @@ import { updatedAffinityGroupOf } from '../moves/decide-move.ts';
 import { disruptionBudget, formatMaxUnavailable } from '../moves/disruption-budget.ts';
 import type { DisruptionBudget } from '../moves/disruption-budget.ts';
 import { isDownOn, isUpOn } from '../model/is-up.ts';
-import { routedCopyStopBlocker } from '../moves/entry-machines.ts';
+import { routedCopyStopBlocker } from '../moves/ingress-machines.ts';
 import { abandonedInstanceBlocker, blueGreenBlocker } from './blue-green-turns.ts';
 import { decideGlobalUnitTurns } from './global-turns.ts';
 import { successorFirstBlocker } from './only-instance.ts';

@@ -27,7 +27,7 @@ import { connectToEtcd } from './connection.ts';
 import type { EtcdConnection } from './connection.ts';
 import { drainSelf } from './drain-self.ts';
 import { findDuplicateMachine, ownEtcdAddress, hasDuplicateIdMarker } from './find-duplicate.ts';
-import { handOverBundles } from './hand-over-trees.ts';
+import { handOverBundles } from './hand-over-bundles.ts';
 import { evaluateLeave } from './evaluate-leave.ts';
 import type { LeaveVerdict } from './evaluate-leave.ts';
 import {

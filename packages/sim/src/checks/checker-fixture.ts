@@ -13,7 +13,7 @@ import type { Repertoire } from '../specs.ts';
 import { FaultHistory } from '../faults/fault-history.ts';
 import { World } from '../world.ts';
 import type { AssignmentChange } from '../world.ts';
-import { PinChecker } from './home-checker.ts';
+import { PinChecker } from './pin-checker.ts';
 
 const machines = ['m1', 'm2', 'm3'];
 

@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { MadeUpCluster } from '../testing/made-up-cluster.ts';
+import { MadeUpCluster } from '../../../api/src/testing/made-up-cluster.ts';
 import { buildCluster } from './cluster.ts';
 import type { Cluster, ClusterResponses } from './cluster.ts';
 import { operationsInProgress } from './under-way.ts';

@@ -1,5 +1,5 @@
 import { createApiClient } from '@muster/client';
-import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../../api/src/testing/made-up-cluster.ts';
 import { groupEventsIntoLines, toEventEntry } from './events.ts';
 import type { EventEntry } from './events.ts';
 

@@ -3,7 +3,7 @@ import type { Browser, Page } from 'playwright-core';
 import { percentile, renderTable } from '../../../bench/src/row.ts';
 import type { Row } from '../../../bench/src/row.ts';
 import { go, launchBrowser, openTab, takeListBytes } from './browser.ts';
-import { idOf, MadeUpCluster } from './made-up-cluster.ts';
+import { idOf, MadeUpCluster } from '../../../api/src/testing/made-up-cluster.ts';
 import { pageBytes } from './page-size.ts';
 import { startWeb } from './web-process.ts';
 

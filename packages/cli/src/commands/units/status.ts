@@ -19,7 +19,7 @@ import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { templateSummaryLine } from '../../lists/unit-groups.ts';
 import { isServingAndHealthy } from '../../lists/unit-rows.ts';
-import { clusterProblemLines } from '../../output/cause-lines.ts';
+import { clusterProblemLines } from '../../output/problem-lines.ts';
 import { clusterStatusLines } from '../../output/cluster-lines.ts';
 import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';

@@ -1,0 +1,122 @@
+import { conditionOf } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
+import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
+import type { ServerSurvey } from '@muster/core/recovery';
+import type { ClusterProblemsBody } from '@muster/protocol';
+import type { ApiContext } from '../http/context.ts';
+import { toJsonBuffer } from '../http/response-cache.ts';
+import type { HandlersOf } from '../http/router.ts';
+import { sendList } from '../lists/list-handlers.ts';
+import { snapshotForRequest } from '../lists/list-snapshot.ts';
+import { stuckRollingUpdates } from '../projects/render-projects.ts';
+import { findClusterProblems } from './find-problems.ts';
+import type { problemOperations } from './operations.ts';
+
+/** These limits keep the response small, however much is wrong. */
+const maxProblems = 100;
+const maxNames = 20;
+const maxWhyLength = 2000;
+
+/** Finding stuck rolling updates is expensive, so a larger cluster caches the result for longer. */
+const judgedMsPerThousandUnits = 500;
+
+/** The lifetime of a cached response. Some problems arise from time alone. */
+const keptMs = 1000;
+
+/** The timeout for a first survey of the servers. A rebooting server would not respond anyway. */
+const surveyLimitMs = { usual: 5000, duringReboot: 200 };
+
+interface Rendered {
+  readonly snapshot: ClusterSnapshot;
+  readonly now: number;
+  readonly silentSince: number | null;
+  readonly survey: ServerSurvey | undefined;
+  readonly judged: Judged;
+  readonly text: Buffer;
+}
+
+interface Judged {
+  readonly snapshot: ClusterSnapshot;
+  /** Until this time, in boot-clock ms, the result is reused for newer snapshots. */
+  readonly until: number;
+  readonly stuck: ReturnType<typeof stuckRollingUpdates>;
+}
+
+export function problemHandlers(context: ApiContext): HandlersOf<typeof problemOperations> {
+  const { units, explainer, clock } = context;
+  // All snapshots of a view share the map of units, so this cache is freed with an idle view.
+  const byView = new WeakMap<ClusterSnapshot['units'], Rendered>();
+  const textOf = (
+    snapshot: ClusterSnapshot,
+    silentSince: number | null,
+    survey: ServerSurvey | undefined,
+  ): Buffer => {
+    const kept = byView.get(snapshot.units);
+    let judged = kept?.judged;
+    const isStale = judged && judged.snapshot !== snapshot && judged.until <= clock.monotonic();
+    if (judged === undefined || isStale) {
+      const until =
+        clock.monotonic() + Math.floor(snapshot.units.size / 1000) * judgedMsPerThousandUnits;
+      judged = { snapshot, until, stuck: stuckRollingUpdates(snapshot, explainer) };
+    }
+    const now = clock.now();
+    const isSame =
+      kept?.snapshot === snapshot &&
+      kept.silentSince === silentSince &&
+      kept.judged === judged &&
+      kept.survey === survey;
+    if (isSame && (Math.abs(now - kept.now) < keptMs || isTimeless(snapshot))) return kept.text;
+    const input = { snapshot, now, silentSince, survey, judged };
+    const text = toJsonBuffer(renderProblems(input, explainer));
+    byView.set(snapshot.units, { ...input, text });
+    return text;
+  };
+  return {
+    '/v1/causes': {
+      GET: async (exchange) => {
+        const snapshot = await snapshotForRequest(exchange, context);
+        const reboots = [...snapshot.maintenance.keys()].some((id) =>
+          rebootsAsPlanned(snapshot, id),
+        );
+        const survey = await context.servers?.recent(
+          surveyLimitMs[reboots ? 'duringReboot' : 'usual'],
+        );
+        const view = await units.cluster();
+        await sendList(exchange, textOf(view.snapshot(), view.silentSince(), survey ?? undefined));
+      },
+    },
+  };
+}
+
+/** Whether the problems stay the same while the snapshot does. */
+function isTimeless({ bundles, routes, proxies, states }: ClusterSnapshot): boolean {
+  if (bundles.size + routes.size + proxies.size > 0) return false;
+  for (const copies of states.values()) {
+    for (const state of copies.values()) if (conditionOf(state, null) === 'starting') return false;
+  }
+  return true;
+}
+
+function renderProblems(
+  { snapshot, now, silentSince, survey, judged: { stuck } }: Omit<Rendered, 'text'>,
+  explainer: PlacementExplainer,
+): ClusterProblemsBody {
+  const all = findClusterProblems({ snapshot, now, silentSince, survey }, explainer, stuck);
+  const problems = all.slice(0, maxProblems).map(({ units = [], machines = [], ...problem }) => ({
+    ...problem,
+    why: problem.why.slice(0, maxWhyLength),
+    units: units.slice(0, maxNames),
+    unitCount: units.length,
+    machines: machines.slice(0, maxNames),
+    since: problem.since ?? null,
+  }));
+  const silence = silentSince === null ? {} : { silentSince };
+  const quorum = survey && { votes: quorumStatusOf(survey) };
+  return {
+    revision: snapshot.revision,
+    total: all.length,
+    causes: problems,
+    ...quorum,
+    ...silence,
+  };
+}

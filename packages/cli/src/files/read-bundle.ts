@@ -1,0 +1,306 @@
+import { createHash, hash } from 'node:crypto';
+import { posix } from 'node:path';
+import { formatBytes, InvalidInputError } from '@muster/core';
+import { makeManifest, symlinkLeavesBundle, bundleLimits } from '@muster/core/files';
+import type { Manifest, ManifestEntry } from '@muster/core/files';
+import { describeFsError } from '../args/file-problem.ts';
+import {
+  hasEmbeddedPrivateKey,
+  hasWindowsShebang,
+  isEnvFile,
+  isLfsPointer,
+  isPrivateKey,
+  maxSecretScanBytes,
+} from './content-checks.ts';
+import { escapeIgnorePattern, parseIgnoreRules } from './ignore-rules.ts';
+import type { IgnoreRules } from './ignore-rules.ts';
+import { ignoreFileName, isUtf8Name, readChunkBytes } from './listing.ts';
+import type { ChunkReader, FileSourceEntry, FileSourceListing } from './listing.ts';
+import { changedWhileReadMessage, displayPath, FileSourceError } from './local-bundle.ts';
+import type { LocalBundle } from './local-bundle.ts';
+import type { TransferProgress } from './transfer-progress.ts';
+
+interface ReadBundleOptions {
+  readonly label: string;
+  readonly progress: TransferProgress;
+  readonly warn: (text: string) => void;
+}
+
+interface Reading extends ReadBundleOptions {
+  readonly listing: FileSourceListing;
+  readonly rules: IgnoreRules;
+  readonly refusals: SourceErrorCollector;
+}
+
+/**
+ * Lists, checks and hashes a source. The same files give the same digest from any listing.
+ * @throws {FileSourceError}
+ */
+export async function readBundle(
+  listing: FileSourceListing,
+  options: ReadBundleOptions,
+): Promise<LocalBundle> {
+  const { label } = options;
+  const refusals = new SourceErrorCollector(listing, label, options.warn);
+  const reading = { ...options, listing, refusals, rules: await readRules(listing, refusals) };
+  const listed = await listAll(reading);
+  for (const entry of listed) {
+    refusals.check(entry);
+    if (entry.type === 'file' && isEnvFile(listing.fileName ?? entry.path))
+      refuseSecret(entry, reading);
+  }
+  refusals.assertNone();
+  if (listed.every(({ type }) => type === 'folder')) {
+    const remedy = `put the files there, and see that ${refusals.rulesFile} does not name them all`;
+    throw new FileSourceError(`${label} has no files: ${remedy}`);
+  }
+  const files = listed.filter(({ type }) => type === 'file');
+  const read = await listing.open(files);
+  const entries = await hashFiles(files, read, reading);
+  if (listing.kind === 'disk') assertSame(listed, await listAll(reading), label);
+  refusals.assertNone();
+  for (const { type, path, target } of listed) {
+    if (type === 'folder') entries.push({ type, path });
+    if (type === 'link') entries.push({ type, path, target });
+  }
+  return { manifest: manifestOf(entries, label), label, read: readAgain(read, label) };
+}
+
+/** @throws {FileSourceError} */
+export function manifestOf(entries: readonly ManifestEntry[], label: string): Manifest {
+  try {
+    return makeManifest(entries);
+  } catch (error) {
+    if (!(error instanceof InvalidInputError)) throw error;
+    throw new FileSourceError(`${label} cannot be stored: ${error.message}`);
+  }
+}
+
+/** Returns the exceeded bundle limit as text, such as `4G`, or null if none is exceeded. */
+export function exceededBundleLimit(entries: number, bytes: number): string | null {
+  if (entries > bundleLimits.entries) return `${bundleLimits.entries} entries`;
+  return bytes > bundleLimits.bytes ? formatBytes(bundleLimits.bytes) : null;
+}
+
+async function readRules(
+  listing: FileSourceListing,
+  { rulesFile }: SourceErrorCollector,
+): Promise<IgnoreRules> {
+  try {
+    return await parseIgnoreRules(listing.rules());
+  } catch (cause) {
+    throw new FileSourceError(`cannot read ${rulesFile}: ${describeFsError(cause).text}`);
+  }
+}
+
+async function listAll(reading: Reading): Promise<FileSourceEntry[]> {
+  const { listing, rules, label, progress, refusals } = reading;
+  const listed: FileSourceEntry[] = [];
+  let bytes = 0;
+  for (const entry of listing.list(rules.isLeftOut)) {
+    // Skip the device nodes of a root file system. systemd mounts its own /dev over them.
+    if (entry.type === 'device' && entry.path.startsWith('dev/')) continue;
+    listed.push(entry);
+    bytes += entry.size;
+    const limit = exceededBundleLimit(listed.length, bytes);
+    if (limit !== null) {
+      const remedy =
+        listing.fileName === null ? `, or leave some out in ${refusals.rulesFile}` : '';
+      throw new FileSourceError(`${label} has more than ${limit}: divide it${remedy}`);
+    }
+    if (listed.length % 256 === 0 && progress.isDue)
+      await progress.pause(`Listing ${label} (${listed.length} entries)`);
+  }
+  return listed;
+}
+
+let buffer: Buffer | undefined;
+
+async function hashFiles(
+  files: readonly FileSourceEntry[],
+  read: ChunkReader,
+  reading: Reading,
+): Promise<ManifestEntry[]> {
+  const { label, progress, refusals } = reading;
+  const total = formatBytes(files.reduce((sum, { size }) => sum + size, 0));
+  const entries: ManifestEntry[] = [];
+  let done = 0;
+  const pause = () => progress.pause(`Reading ${label} (${formatBytes(done)} of ${total})`);
+  for (const file of files) {
+    const { path, size, isExecutable } = file;
+    const end = done + size;
+    try {
+      let sha256: string;
+      if (size < readChunkBytes) {
+        const content = whole(file, read);
+        done += content.length;
+        sha256 = hash('sha256', content);
+        if (size <= maxSecretScanBytes) checkContent(file, content, reading);
+      } else {
+        const sum = createHash('sha256');
+        for (const piece of read(file, (buffer ??= Buffer.allocUnsafe(readChunkBytes)))) {
+          sum.update(piece);
+          done += piece.length;
+          if (progress.isDue) await pause();
+        }
+        sha256 = sum.digest('hex');
+      }
+      if (done !== end) throw new FileSourceError(changedWhileReadMessage(label, path));
+      entries.push({ type: 'file', path, size, sha256, isExecutable });
+    } catch (cause) {
+      const { code, text } = describeFsError(cause);
+      if (code === '') throw cause;
+      refusals.unreadable(path, text);
+    }
+    if (progress.isDue) await pause();
+  }
+  return entries;
+}
+
+/** Reads a small file into the shared buffer, or into a new one if it takes several reads. */
+function whole(file: FileSourceEntry, read: ChunkReader): Buffer {
+  buffer ??= Buffer.allocUnsafe(readChunkBytes);
+  let [pieces, length] = [0, 0];
+  for (const piece of read(file, buffer)) [pieces, length] = [pieces + 1, piece.length];
+  return pieces <= 1 ? buffer.subarray(0, length) : Buffer.concat([...read(file)]);
+}
+
+function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading): void {
+  const { listing, rules, refusals, label, warn } = reading;
+  const { path, isExecutable } = file;
+  if (isLfsPointer(content)) refusals.lfsPointer(path);
+  else if (isPrivateKey(path, content)) refuseSecret(file, reading);
+  else if (isExecutable && hasWindowsShebang(path, content))
+    warn(`${displayPath(label, path)} cannot run, because its lines end with CRLF: convert them`);
+  else if (hasEmbeddedPrivateKey(path, content) && !rules.isAllowed(listing.fileName ?? path))
+    warn(
+      `${displayPath(label, path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
+    );
+}
+
+function refuseSecret({ path }: FileSourceEntry, { listing, rules, refusals }: Reading): void {
+  if (!rules.isAllowed(listing.fileName ?? path)) refusals.secret(path);
+}
+
+function assertSame(before: FileSourceEntry[], after: FileSourceEntry[], label: string): void {
+  const isSame = (a: FileSourceEntry, b: FileSourceEntry | undefined): boolean =>
+    a.path === b?.path &&
+    a.type === b.type &&
+    a.size === b.size &&
+    a.stamp === b.stamp &&
+    a.target === b.target;
+  if (before.length === after.length && before.every((each, i) => isSame(each, after[i]))) return;
+  const differing = (
+    some: FileSourceEntry[],
+    others: FileSourceEntry[],
+  ): FileSourceEntry | undefined => {
+    const byPath = new Map(others.map((each) => [each.path, each]));
+    return some.find((each) => !isSame(each, byPath.get(each.path)));
+  };
+  const changed = differing(before, after) ?? differing(after, before);
+  if (changed !== undefined)
+    throw new FileSourceError(changedWhileReadMessage(label, changed.path));
+}
+
+function readAgain(read: ChunkReader, label: string): LocalBundle['read'] {
+  return function* (file) {
+    try {
+      yield* read(file);
+    } catch (cause) {
+      const { code, text } = describeFsError(cause);
+      if (code === '') throw cause;
+      throw new FileSourceError(
+        `${displayPath(label, file.path)} cannot be read any more (${text}): run this again when nothing writes to it`,
+      );
+    }
+  };
+}
+
+const mostShown = 10;
+
+/** Collects the errors about the entries of one source, each with a suggested fix. */
+class SourceErrorCollector {
+  readonly #listing: FileSourceListing;
+  readonly #label: string;
+  readonly #warn: (text: string) => void;
+  readonly #reasons: string[] = [];
+  #hasWarned = false;
+
+  constructor(listing: FileSourceListing, label: string, warn: (text: string) => void) {
+    this.#listing = listing;
+    this.#label = label;
+    this.#warn = warn;
+  }
+
+  /** The location of the source's `.musterignore`, for use in messages. */
+  get rulesFile(): string {
+    const { kind, fileName } = this.#listing;
+    if (kind === 'archive' || kind === 'download')
+      return `the ${ignoreFileName} inside ${this.#label}`;
+    const folder = fileName === null ? this.#label : posix.dirname(this.#label);
+    return displayPath(folder, ignoreFileName);
+  }
+
+  /** Records an error if the entry cannot be a part of a bundle. */
+  check({ path, type, target, problem = '' }: FileSourceEntry): void {
+    if (!isUtf8Name(path)) this.#add(path, 'has a name that is not UTF-8', 'rename it');
+    else if (type === 'unreadable') this.unreadable(path, problem);
+    else if (type === 'submodule') {
+      this.#add(path, 'is a submodule, which is not fetched', 'commit its files');
+    } else if (type === 'link') {
+      if (!isUtf8Name(target))
+        this.#add(path, 'is a link to a name that is not UTF-8', 'rename that');
+      else if (symlinkLeavesBundle(path, target)) {
+        const problem = `is a link to ${target}, outside of the source`;
+        // In node_modules, do not suggest ignoring the link, because the program needs the library.
+        if (!/(?:^|\/)node_modules\//.test(path))
+          this.#add(path, problem, 'replace it with a copy');
+        else
+          this.#reasons.push(
+            `${displayPath(this.#label, path)} ${problem}: copy the project with "pnpm deploy", and remove a link there that leads back to the project itself`,
+          );
+      }
+    } else if (type !== 'file' && type !== 'folder') {
+      this.#add(path, `is a ${type}`, path === '' ? 'name a file or a folder' : 'remove it');
+    }
+  }
+
+  unreadable(path: string, problem: string): void {
+    this.#add(path, `cannot be read (${problem})`, 'make it readable');
+  }
+
+  lfsPointer(path: string): void {
+    const remedy =
+      this.#listing.kind === 'disk' ? 'run "git lfs pull"' : 'put the file itself there';
+    this.#add(path, 'is only a pointer of Git LFS', remedy);
+  }
+
+  secret(path: string): void {
+    const { kind, fileName } = this.#listing;
+    const what = `${displayPath(this.#label, path)} may be a secret`;
+    const rule = escapeIgnorePattern(fileName ?? path);
+    if (kind !== 'download') {
+      const lines = fileName === null ? `"${rule}" or "!${rule}"` : `"!${rule}"`;
+      this.#reasons.push(`${what}: use a credential, or write ${lines} into ${this.rulesFile}`);
+    } else if (!this.#hasWarned) {
+      // Only warn for a download, since the user pinned its checksum and cannot edit it.
+      this.#hasWarned = true;
+      this.#warn(`${what}, and admins and all machines can read it`);
+    }
+  }
+
+  /** @throws {FileSourceError} if anything has been refused */
+  assertNone(): void {
+    if (this.#reasons.length === 0) return;
+    const more = this.#reasons.length - mostShown;
+    const rest = more > 0 ? [`${this.#label} has ${more} more entries that are refused`] : [];
+    throw new FileSourceError(...this.#reasons.toSorted().slice(0, mostShown), ...rest);
+  }
+
+  #add(path: string, problem: string, remedy: string): void {
+    const rule = escapeIgnorePattern(path).replace(/\uFFFD+/g, '*');
+    let advice = path === '' ? remedy : `${remedy}, or write "${rule}" into ${this.rulesFile}`;
+    if (this.#listing.kind === 'download') advice = 'download it yourself, and name a mended copy';
+    this.#reasons.push(`${displayPath(this.#label, path)} ${problem}: ${advice}`);
+  }
+}

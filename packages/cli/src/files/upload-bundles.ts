@@ -1,0 +1,208 @@
+import { buffer } from 'node:stream/consumers';
+import { ApiError, UnreachableError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { FilesMismatchError, selectedFiles, buildSelection } from '@muster/core/files';
+import type { Digest, FileEntry, FileSelection } from '@muster/core/files';
+import { gzipFileStream } from '@muster/files';
+import type { BundleStoredBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { pluralize, escapeControls, formatByteSize } from '../output/plain-text.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { changedWhileReadMessage, FileSourceError } from './local-bundle.ts';
+import type { LocalBundle, LocalBundles } from './local-bundle.ts';
+import { TransferProgress } from './transfer-progress.ts';
+
+/** For each bundle, the files that the cluster lacks. */
+export type FilesToUploadByBundle = ReadonlyMap<Digest, FileSelection>;
+
+export interface UploadContext {
+  readonly terminal: Terminal;
+  readonly client: ApiClient;
+  /** Whether the output format is text. Otherwise the summary goes to standard error. */
+  readonly isText: boolean;
+  readonly signal?: AbortSignal;
+  /** The missing files found while planning, reused to avoid uploading the manifests again. */
+  readonly missing?: FilesToUploadByBundle | undefined;
+}
+
+/** The number of upload attempts. A retry is needed only after a race with a bundle's removal. */
+const maxAttempts = 3;
+
+/** Returns the bundles that the cluster needs uploaded, or whose URL it has not cached. */
+export async function bundlesNeedingUpload(
+  client: ApiClient,
+  bundles: LocalBundles,
+): Promise<LocalBundle[]> {
+  const records = await fetchUploadedBundles(client);
+  return [...bundles.values()].filter(({ manifest, downloads = [] }) => {
+    const known = records.get(manifest.digest);
+    return known === undefined || !downloads.every((key) => known.includes(key));
+  });
+}
+
+/** Returns the stored bundles that need no upload, each with the cache keys of its URLs. */
+export async function fetchUploadedBundles(
+  client: ApiClient,
+): Promise<Map<Digest, readonly string[]>> {
+  const safe = (await client.bundles()).trees.filter(({ needsUpload }) => !needsUpload);
+  return new Map(safe.map(({ digest, downloads }) => [digest, downloads]));
+}
+
+/** Turns a 403 into null, because the `reader` role may plan but may not query bundles. */
+export function nullIfForbidden(error: unknown): null {
+  if (error instanceof ApiError && error.status === 403) return null;
+  throw error;
+}
+
+/** Finds the files that an upload would send, and stores nothing. Finds none for a `reader`. */
+export async function findFilesToUpload(
+  client: ApiClient,
+  bundles: LocalBundles,
+): Promise<{ bytes: number; missing: FilesToUploadByBundle }> {
+  const sizes = new Map<string, number>();
+  const missing = new Map<Digest, FileSelection>();
+  for (const { manifest } of (await bundlesNeedingUpload(client, bundles).catch(nullIfForbidden)) ??
+    []) {
+    const selection = await client.missingFiles(manifest);
+    missing.set(manifest.digest, selection);
+    for (const file of selectedFiles(manifest, selection)) sizes.set(contentOf(file), file.size);
+  }
+  return { bytes: [...sizes.values()].reduce((sum, size) => sum + size, 0), missing };
+}
+
+/** Returns the key by which a machine's store deduplicates files. */
+function contentOf({ sha256, isExecutable }: FileEntry): string {
+  return `${sha256} ${isExecutable}`;
+}
+
+/**
+ * Uploads the missing bundles and calls `store`. Both are retried if a bundle is reported missing.
+ */
+export function uploadBundlesThenStore<T>(
+  sender: UploadContext,
+  bundles: LocalBundles,
+  store: () => Promise<T>,
+): Promise<T> {
+  return whileMissing(async (isAgain) => {
+    // A retry sends all bundles, because the cluster's list of bundles may be stale.
+    if (isAgain) await sendAll({ ...sender, missing: undefined }, [...bundles.values()]);
+    else await sendAll(sender, await bundlesToSend(sender, bundles));
+    return store();
+  });
+}
+
+/** Picks the bundles to upload, including recorded ones that turn out to be unreadable. */
+async function bundlesToSend(sender: UploadContext, bundles: LocalBundles): Promise<LocalBundle[]> {
+  const unsent = new Set(await bundlesNeedingUpload(sender.client, bundles));
+  for (const bundle of bundles.values()) {
+    if (!unsent.has(bundle) && !(await isOnSomeDisk(sender, bundle))) unsent.add(bundle);
+  }
+  return [...unsent];
+}
+
+async function isOnSomeDisk(
+  { client, signal }: UploadContext,
+  { manifest }: LocalBundle,
+): Promise<boolean> {
+  const nothing = buildSelection(manifest, () => false);
+  try {
+    await buffer(client.readBundle(manifest.digest, nothing, signal));
+    return true;
+  } catch (error) {
+    if (error instanceof ApiError) return error.code === 'busy';
+    throw error;
+  }
+}
+
+async function whileMissing<T>(attempt: (isAgain: boolean) => Promise<T>): Promise<T> {
+  for (let number = 1; ; number += 1) {
+    try {
+      return await attempt(number > 1);
+    } catch (error) {
+      if (number === maxAttempts || !isBundleMissing(error)) throw error;
+    }
+  }
+}
+
+function isBundleMissing(error: unknown): boolean {
+  if (!(error instanceof ApiError)) return false;
+  return [error, ...error.units].some(({ code }) => code === 'tree-missing');
+}
+
+async function sendAll(sender: UploadContext, bundles: readonly LocalBundle[]): Promise<void> {
+  if (bundles.length === 0) return;
+  const { terminal, client, isText, missing, signal } = sender;
+  const progress = new TransferProgress(terminal);
+  const results: Sent[] = [];
+  const contents = new Set<string>();
+  try {
+    for (const bundle of bundles) {
+      const { manifest } = bundle;
+      const planned = missing?.get(manifest.digest);
+      const isCurrent =
+        planned !== undefined &&
+        !selectedFiles(manifest, planned).some((file) => contents.has(contentOf(file)));
+      const sent = await whileMissing(async (isAgain) => {
+        const selection =
+          isCurrent && !isAgain ? planned : await client.missingFiles(manifest, signal);
+        return sendBundle(sender, bundle, selection, progress);
+      }).catch((error: unknown) => explain(error, bundle));
+      results.push(sent);
+      for (const file of sent.files) contents.add(contentOf(file));
+    }
+  } finally {
+    progress.close();
+  }
+  const bytes = results.reduce((sum, each) => sum + each.bytes, 0);
+  const machines = pluralize(Math.min(...results.map((each) => each.machines)), 'machine');
+  const line = `${bytes === 0 ? '' : `Sent ${formatByteSize(bytes)}. `}The files are on ${machines}.`;
+  if (isText) terminal.print(line);
+  else terminal.printError(line);
+  for (const warning of new Set(results.flatMap(({ warnings }) => warnings)))
+    terminal.printError(escapeControls(`warning: ${warning}`));
+}
+
+type Sent = BundleStoredBody & { readonly bytes: number; readonly files: readonly FileEntry[] };
+
+async function sendBundle(
+  { client, signal }: UploadContext,
+  { manifest, read, label, downloads = [] }: LocalBundle,
+  selection: FileSelection,
+  progress: TransferProgress,
+): Promise<Sent> {
+  const files = selectedFiles(manifest, selection);
+  const bytes = files.reduce((sum, { size }) => sum + size, 0);
+  let done = 0;
+  const timer = setInterval(() => {
+    progress.show(
+      done < bytes
+        ? `Sending ${label} (${formatByteSize(done)} of ${formatByteSize(bytes)})`
+        : `Waiting until the keepers have stored ${label}`,
+    );
+  }, 200);
+  try {
+    // A generator defers packing to the first read, so a rejected request leaves no work running.
+    const chunks = (async function* () {
+      yield* gzipFileStream(files, read, (count) => (done = count));
+    })();
+    const stored = await client.putBundle(manifest, { selection, chunks }, { downloads, signal });
+    return { ...stored, bytes, files };
+  } finally {
+    clearInterval(timer);
+  }
+}
+
+function explain(error: unknown, { label }: LocalBundle): never {
+  if (error instanceof UnreachableError) {
+    throw new UnreachableError(
+      `${error.message}; no unit was changed, and the same command goes on sending ${escapeControls(label)}`,
+    );
+  }
+  const failure = (text: string) => new CommandFailedError(escapeControls(text), { cause: error });
+  if (error instanceof FilesMismatchError)
+    throw failure(changedWhileReadMessage(label, error.path ?? ''));
+  if (error instanceof FileSourceError) throw failure(error.message);
+  if (error instanceof ApiError && error.status !== 503)
+    throw failure(`cannot send ${label}: ${error.message}`);
+  throw error;
+}

@@ -1,0 +1,92 @@
+import type { Digest, BundleContentStream, Manifest, FileSelection } from '@muster/core/files';
+import type { BundleBody, BundlesBody, BundleStoredBody } from '@muster/protocol';
+import { ApiError, nullOnErrorCode } from './api-error.ts';
+import type { RequestFunctions } from './calls.ts';
+import { parseJsonResponse, streamResponseBody } from './read-response.ts';
+import type { HttpRequestSpec, TransportOptions } from './transport.ts';
+
+export interface BundleUploadOptions {
+  /** The `downloadKey` of each URL from which the bundle was downloaded. */
+  readonly downloads?: readonly string[];
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** Loaded lazily, because most commands of musterctl do not need it and start sooner without. */
+const bodies = () => import('./bundle-bodies.ts');
+
+/**
+ * The part of `ApiClient` about the files that travel with units. If musterd is too old for them,
+ * each method throws an {ApiError} with the code `older-version`.
+ */
+export function bundleClient(
+  { json }: RequestFunctions,
+  transport: TransportOptions,
+  { timeoutMs, isPeer }: { readonly timeoutMs: number; readonly isPeer: boolean },
+) {
+  const explainAge = (error: unknown): never => {
+    if (!(error instanceof ApiError) || error.code !== 'no-such-path') throw error;
+    const message = `the musterd at ${transport.endpoint.shown} is too old to keep files for units: upgrade it first`;
+    throw new ApiError(409, { error: { code: 'older-version', message } });
+  };
+  async function* stream(call: Omit<HttpRequestSpec, 'silenceMs'>): AsyncGenerator<Uint8Array> {
+    try {
+      yield* streamResponseBody(transport, { ...call, silenceMs: timeoutMs });
+    } catch (error) {
+      explainAge(error);
+    }
+  }
+  const pathOf = (digest: Digest, rest: string, downloads: readonly string[] = []): string => {
+    const query = [
+      ...(isPeer ? ['local=true'] : []),
+      ...(downloads.length > 0 ? [`downloads=${downloads.slice(0, 32).join(',')}`] : []),
+    ];
+    return `/v1/trees/${digest}${rest}${query.length > 0 ? '?' : ''}${query.join('&')}`;
+  };
+  return {
+    bundles: () => json<BundlesBody>('GET', '/v1/trees').catch(explainAge),
+    /** Returns the record of a bundle and the machines that have it, or null if it is unknown. */
+    bundle: (digest: Digest, signal?: AbortSignal) =>
+      json<BundleBody>('GET', `/v1/trees/${digest}`, undefined, signal)
+        .catch(nullOnErrorCode('not-found'))
+        .catch(explainAge),
+    /**
+     * @throws {ApiError} `not-found` if no machine that was asked has the bundle
+     * @throws {InvalidInputError} if the answer is not that manifest
+     */
+    bundleManifest: async (digest: Digest, signal?: AbortSignal): Promise<Manifest> => {
+      const answer = stream({ method: 'GET', path: pathOf(digest, '/manifest'), signal });
+      return (await bodies()).readManifest(answer, digest);
+    },
+    /** Returns the files that the cluster lacks, which `putBundle` must upload. Stores nothing. */
+    missingFiles: async (manifest: Manifest, signal?: AbortSignal): Promise<FileSelection> => {
+      const path = pathOf(manifest.digest, '/missing');
+      const { gzipManifest, readFileSelection } = await bodies();
+      const upload = [await gzipManifest(manifest)];
+      return readFileSelection(stream({ method: 'POST', path, upload, signal }), manifest);
+    },
+    /**
+     * Uploads a bundle, and waits until it is stored safely. Errors of `chunks` are rethrown.
+     * @throws {ApiError} `tree-missing` if other files are missing by now: call `missingFiles`
+     *   again
+     */
+    putBundle: async (
+      manifest: Manifest,
+      files: BundleContentStream,
+      options: BundleUploadOptions = {},
+    ) => {
+      const { downloads, signal } = options;
+      const path = pathOf(manifest.digest, '', downloads);
+      const { collectLimitedBody, gzipManifest, encodeBundleUpload } = await bodies();
+      const upload = encodeBundleUpload(await gzipManifest(manifest), files);
+      const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));
+      return parseJsonResponse<BundleStoredBody>(transport, answer.toString());
+    },
+    /**
+     * Yields the chunks of a `BundleContentStream`, which the caller has to check. The first read
+     * sends the request.
+     * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
+     */
+    readBundle: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>
+      stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal }),
+  };
+}

@@ -1,0 +1,104 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { waitsForTurn } from '../model/rolling-update.ts';
+import type { RunningContainer } from '../model/unit-state.ts';
+import { unsupportedKeyReason } from '../quadlet/podman-version.ts';
+import { mayBeQuadlet } from '../quadlet/stored-text.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import { shortList } from '../text/first-few.ts';
+import { escapeControls } from '../text/printable.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName } from '../unit-file/unit-name.ts';
+import type { ProblemFinder } from './finding.ts';
+
+interface Copy {
+  readonly unit: string;
+  readonly machine: string;
+}
+
+function containersOf({ states }: ClusterSnapshot): (Copy & RunningContainer & { hash: string })[] {
+  const found = [];
+  for (const copies of states.values()) {
+    for (const { unit, machine, hash, container } of copies.values())
+      if (container !== undefined) found.push({ unit, machine, hash, ...container });
+  }
+  return found;
+}
+
+function affected(copies: readonly Copy[]): { units: string[]; machines: string[] } {
+  return {
+    units: [...new Set(copies.map(({ unit }) => unit))].sort(),
+    machines: [...new Set(copies.map(({ machine }) => machine))].sort(),
+  };
+}
+
+/** Finds each `VOLUME` of an image that no mount covers, unless `Sticky=no` gives up the data. */
+export const findUnkeptVolumes: ProblemFinder = ({ snapshot }) => {
+  const losing = containersOf(snapshot).filter(
+    ({ unit, hash, unkeptVolumes }) =>
+      unkeptVolumes.length > 0 && !unitFactsIn(snapshot, unit, hash).mayLoseData,
+  );
+  return [...groupBy(losing, ({ unit }) => templateOrName(unit))].map(([subject, group]) => {
+    const paths = [...new Set(group.flatMap((each) => each.unkeptVolumes))].map(escapeControls);
+    return {
+      subject,
+      title: `${subject} loses the data in ${shortList(paths)} when it stops`,
+      why: 'Its image declares that path as a VOLUME, and the unit mounts nothing exactly there.',
+      remedy: `Copy the data out first (podman cp), then add Volume=NAME:${paths[0]}. If they may be lost, add Volume=${paths[0]} or Sticky=no.`,
+      ...affected(group),
+    };
+  });
+};
+
+/** Finds image names that stand for several images within one project, template or global unit. */
+export const findDifferingImages: ProblemFinder = ({ snapshot }) => {
+  const ownerOf = (unit: string): string =>
+    snapshot.units.get(unit)?.project?.name ?? templateOrName(unit);
+  // An image has another id on each architecture.
+  const groups = groupBy(containersOf(snapshot), ({ unit, image, machine }) =>
+    [ownerOf(unit), image, snapshot.machines.get(machine)?.architecture].join(' '),
+  );
+  return [...groups].flatMap(([subject, group]) => {
+    const byId = groupBy(group, ({ imageId }) => imageId);
+    if (byId.size < 2 || group.some((copy) => isAboutToRestart(snapshot, copy))) return [];
+    const lines = [...byId].map(([id, copies]) => {
+      const { units, machines } = affected(copies);
+      return `${escapeControls(id.slice(0, 12))}: ${shortList(units)} on ${shortList(machines, 2)}`;
+    });
+    return {
+      subject,
+      title: `${ownerOf(group[0].unit)} runs different images as ${escapeControls(group[0].image)}`,
+      why: lines.sort().join('\n'),
+      remedy: 'Write an exact version or a digest in Image=, or add Pull=newer and restart them.',
+      ...affected(group),
+    };
+  });
+};
+
+function isAboutToRestart(snapshot: ClusterSnapshot, { unit: name, machine }: Copy): boolean {
+  const unit = snapshot.units.get(name);
+  const assignment = snapshot.assignments.get(name)?.get(machine);
+  if (unit === undefined || assignment === undefined) return true;
+  const answers = snapshot.states.get(name)?.get(machine)?.answers ?? 0;
+  return waitsForTurn(unit, assignment) || answers < assignment.modRevision;
+}
+
+/** Finds units on machines whose podman ignores or refuses one of their keys. */
+export const findUnsupportedKeys: ProblemFinder = ({ snapshot }) => {
+  const found: (Copy & { reason: string })[] = [];
+  for (const [unit, copies] of snapshot.assignments) {
+    for (const { machine, hash } of copies.values()) {
+      const podman = snapshot.machines.get(machine)?.podman;
+      if (podman === undefined || !mayBeQuadlet(snapshot.files.get(hash) ?? '')) continue;
+      const { laterQuadletKeys } = unitFactsIn(snapshot, unit, hash).requirements;
+      const reason = unsupportedKeyReason(laterQuadletKeys, podman);
+      if (reason !== null) found.push({ unit, machine, reason });
+    }
+  }
+  return [...groupBy(found, ({ unit }) => templateOrName(unit))].map(([subject, group]) => ({
+    subject,
+    title: `podman is too old for ${subject} on ${shortList(affected(group).machines, 2)}`,
+    why: `${group[0].machine} ${group[0].reason}.`,
+    remedy: 'Upgrade podman there, move the unit, or remove the line.',
+    ...affected(group),
+  }));
+};

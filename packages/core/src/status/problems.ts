@@ -1,0 +1,248 @@
+import { knowsFeature } from '../model/feature-versions.ts';
+import { isRestorePending } from '../recovery/restore.ts';
+import { shortList } from '../text/first-few.ts';
+import { findFailedChanges } from './rolling-update-problems.ts';
+import {
+  findDifferingImages,
+  findUnkeptVolumes,
+  findUnsupportedKeys,
+} from './container-problems.ts';
+import { findLostBundles, findUnderReplicatedBundles } from './file-problems.ts';
+import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
+import {
+  findAbsentMachines,
+  findSkewedClocks,
+  findHaltedOsUpdates,
+  findUnwritableDisks,
+} from './machine-problems.ts';
+import {
+  findDuplicateCluster,
+  findKeptCredentials,
+  findKeptUnits,
+  findOldStickyData,
+  findPendingRestore,
+  findUnrestoredMachines,
+} from './restore-problems.ts';
+import {
+  findExpiredRouteCerts,
+  findExpiringRouteCerts,
+  findMissingProxy,
+  findMissingRouteCerts,
+  findProxiesWithoutMusterd,
+  findProxyProblems,
+  findRefusedProxyCredentials,
+  findUnreachableCopies,
+  findWrongIssuerRouteCerts,
+} from './route-problems.ts';
+import {
+  findDownServers,
+  findExpiringServerCerts,
+  findFailingBackups,
+  findFullDatabases,
+  findLostServerAddresses,
+  findLowDisks,
+  findStuckEtcdMaintenance,
+} from './server-problems.ts';
+import { findLowDataDisks, findMissingInstances, findStalledStarts } from './service-problems.ts';
+import {
+  conditionProblemFinder,
+  findFailedTimerJobs,
+  findNewlySkippedUnits,
+  findUnfinishedDataMoves,
+  findUnplacedUnits,
+} from './unit-problems.ts';
+
+export const compactionRemedy =
+  "Give musterd's user of etcd the role root. Or start etcd with --auto-compaction-retention=1h, and set etcd.compact to off.";
+
+/** The finder for each problem code, in display order. Codes are stable across versions. */
+const finders = {
+  'etcd-silent': ({ silentSince: since }) => {
+    if (since === null) return [];
+    const remedy = 'See which of its members answer: musterctl servers';
+    return {
+      title: 'etcd does not answer',
+      why: 'All else is what was known last.',
+      remedy,
+      since,
+    };
+  },
+  'two-clusters': findDuplicateCluster,
+  'server-down': findDownServers,
+  'server-address': findLostServerAddresses,
+  'no-leader': ({ snapshot: { leader } }) =>
+    leader === null
+      ? [{ title: 'There is no leader', why: 'Units run on, but none is placed or moved.' }]
+      : [],
+  'limits-ignored': ({ snapshot: { leader, limits } }) => {
+    if (leader === null || limits.size === 0 || knowsFeature(leader, 'limits')) return [];
+    const why = `Its musterd is older, and may put the units of ${shortList([...limits.keys()].sort())} on any machine.`;
+    const remedy = `Upgrade muster on ${leader.machine}, or stop its musterd.`;
+    return { title: 'The leader ignores limits', why, remedy, machines: [leader.machine] };
+  },
+  'restore-held': findPendingRestore,
+  'brake-on': ({ snapshot: { brake }, absent }) => {
+    if (brake?.isOn !== true) return [];
+    const machines = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
+    const why = `${brake.reason}\nThe units of ${shortList(machines) || 'absent machines'} wait for them, or for musterctl brake release.`;
+    return { title: 'The brake has stopped failover', why, machines, since: brake.at };
+  },
+  'records-corrupt': ({ snapshot: { corrupt } }) => {
+    if (corrupt.length === 0) return [];
+    const records = corrupt.length === 1 ? '1 record' : `${corrupt.length} records`;
+    const problems = corrupt.map(({ key, problem }) => `${key}: ${problem}`);
+    return { title: `${records} in etcd cannot be read`, why: shortList(problems, 2) };
+  },
+  'compaction-refused': ({ snapshot: { leader } }) => {
+    if (leader?.isCompactionRefused !== true) return [];
+    const why = 'It keeps all old revisions, and grows until it is full.';
+    return { title: 'etcd refuses to be compacted', why, remedy: compactionRemedy };
+  },
+  'database-full': findFullDatabases,
+  'disk-low': (evidence) => [findLowDisks(evidence), findLowDataDisks(evidence)].flat(),
+  'certificate-expiring': findExpiringServerCerts,
+  'backup-failing': findFailingBackups,
+  'notify-failing': ({ snapshot: { notified } }) => {
+    if (notified?.failure === undefined) return [];
+    const remedy = 'The leader tries again. Check the receiver: musterctl notify test';
+    return { title: 'Notifications are not delivered', ...notified.failure, remedy };
+  },
+  'maintenance-waits': findStuckEtcdMaintenance,
+  'update-stopped': findHaltedOsUpdates,
+  'machine-stray': findUnrestoredMachines,
+  'machine-absent': findAbsentMachines,
+  'disk-unwritable': findUnwritableDisks,
+  'clock-skew': findSkewedClocks,
+  'files-lost': findLostBundles,
+  'files-few-copies': findUnderReplicatedBundles,
+  'proxy-down': findMissingProxy,
+  'proxy-unattended': findProxiesWithoutMusterd,
+  'proxy-problem': findProxyProblems,
+  'proxy-cannot-connect': findUnreachableCopies,
+  'proxy-refuses': findRefusedProxyCredentials,
+  'route-certificate-missing': findMissingRouteCerts,
+  'route-certificate-wrong-ca': findWrongIssuerRouteCerts,
+  'route-certificate-expired': findExpiredRouteCerts,
+  'route-certificate-expiring': findExpiringRouteCerts,
+  'sticky-data-old': findOldStickyData,
+  'units-kept': findKeptUnits,
+  'credential-kept': findKeptCredentials,
+  'unit-failed': conditionProblemFinder('failed'),
+  'unit-refused': conditionProblemFinder('failed', { isRefused: true }),
+  'unit-flapping': conditionProblemFinder('flapping'),
+  'unit-unhealthy': conditionProblemFinder('unhealthy'),
+  'unit-stalled': findStalledStarts,
+  'unit-restarting': conditionProblemFinder('restarting'),
+  'unit-ended': conditionProblemFinder('ended'),
+  'unit-unknown': conditionProblemFinder('unknown'),
+  'unit-skipped': findNewlySkippedUnits,
+  'job-failed': findFailedTimerJobs,
+  'unit-pending': findUnplacedUnits,
+  'instances-missing': findMissingInstances,
+  'move-unfinished': findUnfinishedDataMoves,
+  'credential-rolled-back': ({ snapshot: { credentials } }) =>
+    [...credentials.values()].flatMap(({ name, rollback, origin }) => {
+      if (rollback === undefined) return [];
+      return {
+        subject: name,
+        title: `The credential ${name} is rolled back`,
+        why: `${rollback}, so the previous value is in use.`,
+        remedy: `Set a correct value, or stay with this one: musterctl credential discard ${name}`,
+        since: origin.at ?? null,
+      };
+    }),
+  'rebalance-failed': ({ snapshot: { rebalance } }) =>
+    rebalance?.end?.type === 'failed'
+      ? [{ title: 'The rebalance has failed', why: rebalance.end.reason }]
+      : [],
+  'rollout-stuck': ({ stuckRollouts, snapshot: { projects } }) =>
+    stuckRollouts.map(({ project, number, why, since = null, stuckAt }) => ({
+      subject: project,
+      title: `The rollout of ${project} is stuck at revision ${number}`,
+      why: why ?? '',
+      remedy:
+        projects.get(project)?.done.length === 0
+          ? 'Apply a correction.'
+          : `Apply a correction, or go back: musterctl rollout undo ${project}`,
+      project,
+      since,
+      causedBy: stuckAt?.unit ?? null,
+    })),
+  'change-failed': findFailedChanges,
+  'rolling-change-stuck': ({ snapshot: { changes }, stuckRollingUpdates }) =>
+    stuckRollingUpdates
+      .filter(({ group }) => (changes.get(group)?.failures.length ?? 0) === 0)
+      .map(({ group, why, stuckAt }) => ({
+        subject: group,
+        title: `The rolling change of ${group} is stuck`,
+        why: why ?? '',
+        causedBy: stuckAt?.unit ?? null,
+      })),
+  // These come last, so that no stuck rollout is taken for their consequence.
+  'volume-not-kept': findUnkeptVolumes,
+  'images-differ': findDifferingImages,
+  'podman-too-old': findUnsupportedKeys,
+} satisfies Record<string, ProblemFinder>;
+
+export type ClusterProblemCode = keyof typeof finders;
+
+export const clusterProblemCodes: readonly string[] = Object.keys(finders);
+
+/** These problems are hidden during the hold after a restore, when they are expected or stale. */
+export const hiddenInHold: ReadonlySet<string> = new Set<ClusterProblemCode>([
+  'brake-on',
+  'update-stopped',
+  'machine-absent',
+  'files-few-copies',
+  'proxy-down',
+  'route-certificate-missing',
+  'route-certificate-wrong-ca',
+  'route-certificate-expired',
+  'route-certificate-expiring',
+  'sticky-data-old',
+  'credential-kept',
+  'job-failed',
+  'unit-pending',
+  'instances-missing',
+  'rebalance-failed',
+  'rollout-stuck',
+  'change-failed',
+  'rolling-change-stuck',
+]);
+
+/** A finding with its code, and a key that no other problem has. */
+interface ClusterProblem extends Omit<ProblemFinding, 'subject' | 'causedBy'> {
+  readonly code: string;
+  readonly key: string;
+}
+
+/** Lists the current problems of the cluster, its machines, its units and its rollouts. */
+export function clusterProblemsOf(evidence: ProblemEvidence): ClusterProblem[] {
+  const problems: ClusterProblem[] = [];
+  for (const [code, find] of Object.entries<ProblemFinder>(finders)) {
+    if (isRestorePending(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;
+    for (const { subject = '', causedBy, ...found } of [find(evidence)].flat()) {
+      const at = causedBy ? problems.findIndex(({ units }) => units?.includes(causedBy)) : -1;
+      const first = problems[at];
+      if (first === undefined) problems.push({ code, key: `${code} ${subject}`.trim(), ...found });
+      else problems[at] = withConsequence(first, found);
+    }
+  }
+  return problems;
+}
+
+/**
+ * Merges a consequence into the problem behind it, such as a stuck rollout into the unit that has
+ * failed.
+ */
+function withConsequence(
+  problem: ClusterProblem,
+  { title, remedy, project }: ProblemFinding,
+): ClusterProblem {
+  return {
+    ...problem,
+    why: `${problem.why}\n${title}.`,
+    ...(remedy && { remedy: problem.remedy ? `${problem.remedy}\n${remedy}` : remedy }),
+    ...(project && { project }),
+  };
+}

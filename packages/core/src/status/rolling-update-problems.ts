@@ -1,0 +1,58 @@
+import type { Assignment } from '../model/assignment.ts';
+import type { RollingUpdate, ChangeFailure } from '../model/rolling-update.ts';
+import type { Unit } from '../model/unit.ts';
+import { shortList } from '../text/first-few.ts';
+import { findBlockingFailure } from './failed-change.ts';
+import type { ProblemFinder } from './finding.ts';
+
+export function describeChangeFailure({ unit, machine, reason }: ChangeFailure): string {
+  return `${unit} failed on ${machine}: ${reason}`;
+}
+
+/** Describes the copies that were rolled back after a failure. Null if there are none. */
+export function describeRollback(copies: ChangeFailure['rolledBack']): string | null {
+  const units = [...new Set(copies.map(({ unit }) => unit))];
+  return units.length === 0 ? null : `rolled back to the last good file: ${shortList(units)}`;
+}
+
+/**
+ * Explains which file a copy runs while its rolling update is halted by a failure, else null.
+ * @param change - the record of the unit's template, or of the unit itself
+ */
+export function describeHaltedChange(
+  change: RollingUpdate | null,
+  unit: Unit,
+  { hash }: Pick<Assignment, 'hash'>,
+): string | null {
+  const failure = change && findBlockingFailure(change.failures, unit);
+  if (change === null || failure === null) return null;
+  const why = describeChangeFailure(failure);
+  if (hash === unit.hash) {
+    return failure.isRestart === true
+      ? `its rolling restart has failed: ${why}`
+      : `it has the new file, whose rolling change has failed: ${why}`;
+  }
+  const which = [...change.lastHealthy.values()].includes(hash)
+    ? 'its last good file'
+    : 'an earlier file';
+  return `it runs ${which}, ${hash.slice(0, 7)}, because the new one has failed: ${why}`;
+}
+
+/** Finds failed rolling updates, except those that are already reported as a stuck rollout. */
+export const findFailedChanges: ProblemFinder = ({ snapshot: { changes, units }, stuckRollouts }) =>
+  [...changes.values()].flatMap(({ name, failures }) =>
+    failures.flatMap((failure) => {
+      const { id, unit, machine, rolledBack } = failure;
+      const owner = (units.get(unit) ?? units.get(name))?.project?.name;
+      if (stuckRollouts.some(({ project }) => project === owner)) return [];
+      return {
+        subject: `${name} ${id}`,
+        title: `The rolling change of ${name} has failed`,
+        why: [describeChangeFailure(failure), describeRollback(rolledBack) ?? []].flat().join('\n'),
+        remedy: `Correct it, or try it again: musterctl rollout retry ${name}`,
+        units: [unit],
+        machines: [machine],
+        causedBy: unit,
+      };
+    }),
+  );

@@ -1,0 +1,134 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { isHolder } from '../model/assignment.ts';
+import { waitsForTurn } from '../model/rolling-update.ts';
+import { movesUnderWay } from '../model/move.ts';
+import type { Project } from '../model/project.ts';
+import type { Unit } from '../model/unit.ts';
+import type { UnitState } from '../model/unit-state.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import { shortList } from '../text/first-few.ts';
+import { formatTimeSpan } from '../text/time-span.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { templateOrName } from '../unit-file/unit-name.ts';
+import { withoutSurgePrefix } from '../unit-file/surge-name.ts';
+import { healthCheckNote } from './failure-phrases.ts';
+import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
+import { rebootsAsPlanned } from './server-problems.ts';
+
+/* These problems are only reported. Nothing is restarted, moved or rolled back because of them. */
+
+/**
+ * A unit that was up before is reported when its start takes this long. One that keeps crashing
+ * sooner than that is reported as flapping.
+ */
+export const stalledStartMs = 120_000;
+
+/** Finds services that were up before and do not come up again, whatever their own time limits. */
+export const findStalledStarts: ProblemFinder = (evidence) => {
+  const { snapshot, copies, now } = evidence;
+  const stalled = copies.flatMap(({ unit, machine, condition, since }) => {
+    if (condition !== 'starting' || now - since < stalledStartMs) return [];
+    const state = snapshot.states.get(unit)?.get(machine);
+    return state && shouldBeUpAgain(snapshot, state) && !isPlanned(evidence, state) ? state : [];
+  });
+  return [...groupBy(stalled, ({ unit }) => templateOrName(unit))].map(([subject, group]) => {
+    const [first] = group;
+    const units = [...new Set(group.map(({ unit }) => unit))];
+    const machines = [...new Set(group.map(({ machine }) => machine))];
+    const what =
+      units.length === 1 ? `${first.unit} does` : `${units.length} instances of ${subject} do`;
+    const progress = healthCheckNote(first) ?? `is still in systemd's state ${first.subState}`;
+    return {
+      subject,
+      title: `${what} not come up again on ${shortList(machines, 2)}`,
+      why: `It was up before, and has been starting for more than ${formatTimeSpan(stalledStartMs)}.\nIt ${progress}`,
+      units,
+      machines,
+      since: group.reduce((at, { since }) => Math.min(at, since), Infinity),
+      example: { unit: first.unit, machine: first.machine, since: first.since },
+    };
+  });
+};
+
+function shouldBeUpAgain(snapshot: ClusterSnapshot, state: UnitState): boolean {
+  const assignment = snapshot.assignments.get(state.unit)?.get(state.machine);
+  if (assignment?.desiredState !== 'launched' || !isHolder(assignment)) return false;
+  // The agent knows the unit's past on its own machine, and the leader that before a failover.
+  const wasUp = state.wasUp === true || assignment.wasUp === true;
+  return wasUp && !unitFactsIn(snapshot, state.unit, state.hash).isOneshot;
+}
+
+/** Whether a reboot, move or update is waiting for this start, and will report its failure. */
+function isPlanned({ snapshot, stuckRollouts }: ProblemEvidence, state: UnitState): boolean {
+  if (rebootsAsPlanned(snapshot, state.machine)) return true;
+  const name = withoutSurgePrefix(state.unit);
+  const moves = [...movesUnderWay(snapshot.moves), ...(snapshot.rebalance?.moves ?? [])];
+  if (moves.some(({ units, to }) => to === state.machine && units.includes(name))) return true;
+  const unit = snapshot.units.get(name);
+  const assignment = snapshot.assignments.get(state.unit)?.get(state.machine);
+  // An instance that still waits for its turn was not started by the update.
+  if (unit === undefined || assignment === undefined) return false;
+  if (name === state.unit && waitsForTurn(unit, assignment)) return false;
+  if (snapshot.changes.get(templateOrName(name))?.failures.length === 0) return true;
+  const isStuck = stuckRollouts.some(({ project }) => project === unit.project?.name);
+  return !isStuck && isInRollout(snapshot, unit);
+}
+
+function isInRollout(snapshot: ClusterSnapshot, unit: Unit): boolean {
+  const project = snapshot.projects.get(unit.project?.name ?? '');
+  const listed =
+    project &&
+    snapshot.projectRevisions.get(project.name)?.get(project.revision)?.units.get(unit.name);
+  return listed !== undefined && listed.since > (project?.done.at(-1) ?? 0);
+}
+
+/** Finds the units that a project wants to run, and that were destroyed by hand. */
+export const findMissingInstances: ProblemFinder = ({ snapshot }) =>
+  [...snapshot.projects.values()].flatMap((project) => missingInstancesOf(snapshot, project));
+
+function missingInstancesOf(snapshot: ClusterSnapshot, project: Project): ProblemFinding[] {
+  const listed = [
+    ...(snapshot.projectRevisions.get(project.name)?.get(project.revision)?.units ?? []),
+  ];
+  const wanted = listed.filter(([, { desiredState }]) => desiredState === 'launched');
+  const unwritten = new Set(project.unwritten);
+  const missing = wanted.flatMap(([name, { since, hash }]) => {
+    if (snapshot.units.has(name) || since > project.written || unwritten.has(name)) return [];
+    const isUnreadable = snapshot.corrupt.some(({ key }) => key.endsWith(`/unit/${name}`));
+    return isUnreadable || unitFactsIn(snapshot, name, hash).isOneshot ? [] : name;
+  });
+  if (missing.length === 0) return [];
+  const wantedOf = groupBy(wanted, ([name]) => templateOrName(name));
+  // An instance that was stopped is no problem, and one that was added replaces a missing one.
+  const existingOf = groupBy(
+    [...snapshot.units.keys()].filter((name) => name !== templateOrName(name)),
+    templateOrName,
+  );
+  return [...groupBy(missing, templateOrName)].flatMap(([subject, names]) => {
+    const [want, have] = [wantedOf.get(subject)?.length ?? 0, existingOf.get(subject)?.length ?? 0];
+    if (have >= want) return [];
+    const units = names.slice(0, want - have);
+    const lack = subject === names[0] ? 'lacks' : `has ${have} of ${want} instances of`;
+    return {
+      subject: `${project.name} ${subject}`,
+      title: `The project ${project.name} ${lack} ${subject}`,
+      why: `Destroyed by hand: ${shortList(units)}`,
+      remedy: 'Restore it with musterctl apply --reset, or apply a directory without it.',
+      units,
+      project: project.name,
+    };
+  });
+}
+
+/** Finds nearly full file systems on which units keep data. */
+export const findLowDataDisks: ProblemFinder = ({ snapshot }) =>
+  [...snapshot.machines.values()].flatMap(({ id, lowDataDisks = [] }) =>
+    lowDataDisks.map(({ path, lacks, units }) => ({
+      subject: `${id} ${path}`,
+      title: `The disk with the data of ${shortList(units, 2)} on ${id} is nearly full`,
+      why: `The file system of ${path} has run or is running out of ${lacks}. Writes fail when it is full, even if health checks pass.`,
+      remedy: 'Make room there, or enlarge the file system.',
+      units,
+      machines: [id],
+    })),
+  );

@@ -1,0 +1,166 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { PendingUnit } from '../interfaces/explainer.ts';
+import { formatUnitFailure } from '../model/exit-status.ts';
+import { dataMoveHelperPrefix } from '../model/pin.ts';
+import { hasTimerRunFailed } from '../model/timer.ts';
+import { groupBy } from '../runtime/group-by.ts';
+import type { NonEmptyArray } from '../runtime/group-by.ts';
+import { shortList } from '../text/first-few.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
+import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
+import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
+import type { ProblemFinder, CopyStateWithCondition } from './finding.ts';
+import { mergeTimerHistory } from './timer-history.ts';
+
+/** The verb in the title of each condition's finding. */
+const verbs = {
+  failed: ['has failed', 'have failed'],
+  flapping: ['is flapping', 'are flapping'],
+  unhealthy: ['is unhealthy', 'are unhealthy'],
+  restarting: ['waits for a restart', 'wait for a restart'],
+  ended: ['has ended', 'have ended'],
+  unknown: ['has an unknown result', 'have an unknown result'],
+} as const;
+
+/**
+ * Creates a finder for the copies in one condition. Instances that fail alike share a finding.
+ * @param isRefused - whether to take the copies that muster refuses, instead of all others
+ */
+export function conditionProblemFinder(
+  condition: keyof typeof verbs,
+  { isRefused = false } = {},
+): ProblemFinder {
+  const isMeant = (copy: CopyStateWithCondition): boolean =>
+    copy.condition === condition && needsAttention(copy) && (copy.problem !== null) === isRefused;
+  return ({ copies }) =>
+    alike(copies.filter(isMeant), failureKind).map(([subject, group]) => {
+      const [first] = group;
+      const { unit, machine } = first;
+      const units = [...new Set(group.map((copy) => copy.unit))];
+      const machines = [...new Set(group.map((copy) => copy.machine))];
+      // The start of the problem is unknown for these conditions: each restart resets `since`, and
+      // a state does not record when its health check began to fail.
+      const isUndated = ['flapping', 'restarting', 'unhealthy'].includes(condition);
+      return {
+        subject,
+        title: `${clause(unit, units.length, verbs[condition])} on ${shortList(machines, 2)}`,
+        why: explainFailure(first) ?? '',
+        // Java ends with 128 + SIGTERM after an orderly stop.
+        ...(first.exit?.status === 143 && {
+          remedy:
+            'If it ends like this when it is stopped, add SuccessExitStatus=143 to [Service].',
+        }),
+        units,
+        machines,
+        since: isUndated ? null : group.reduce((at, { since }) => Math.min(at, since), Infinity),
+        example: { unit, machine, since: first.since },
+      };
+    });
+}
+
+function failureKind(copy: CopyStateWithCondition): string {
+  const { unit, condition, problem, loadState, result, exit, check } = copy;
+  if (condition === 'unhealthy') return check?.fault?.code ?? '';
+  if (condition === 'flapping') return '';
+  return problem?.replaceAll(unit, '').slice(0, 500) ?? `${loadState} ${result} ${exit?.status}`;
+}
+
+export const findNewlySkippedUnits: ProblemFinder = ({
+  snapshot: { assignments, states },
+  copies,
+}) =>
+  copies.flatMap(({ unit, machine, condition, since }) => {
+    const state = condition === 'skipped' && states.get(unit)?.get(machine);
+    if (!state || assignments.get(unit)?.get(machine)?.wasUp !== true) return [];
+    const [title, why] = [`${unit} is skipped on ${machine}`, describeFailedOutcome(state)];
+    return { subject: `${unit} ${machine}`, title, why, units: [unit], machines: [machine], since };
+  });
+
+/** Finds unplaced units. Those that wait for an absent machine or a leader are reported there. */
+export const findUnplacedUnits: ProblemFinder = ({ snapshot, pending }) => {
+  if (snapshot.leader === null) return [];
+  const refused = pending.filter(
+    (each) => each.code !== 'placing' && absentMachineBlocking(snapshot, each) === null,
+  );
+  return alike(refused, ({ code }) => code).map(([subject, group]) => ({
+    subject,
+    title: `${clause(group[0].unit, group.length, ['has', 'have'])} no machine`,
+    why: group[0].reason,
+    units: group.map(({ unit }) => unit),
+  }));
+};
+
+/** Returns the absent machine that has a pending unit or its data, or null if there is none. */
+export function absentMachineBlocking(
+  { pins }: ClusterSnapshot,
+  pending: PendingUnit,
+): string | null {
+  const pin = pending.code === 'data-absent' ? pins.get(pending.unit) : undefined;
+  return pin?.machine ?? pending.machine;
+}
+
+/** Groups items by their template and their kind. The largest group comes first. */
+function alike<T extends { readonly unit: string }>(
+  items: readonly T[],
+  kindOf: (item: T) => string,
+): [string, NonEmptyArray<T>][] {
+  const groups = groupBy(items, (item) => `${templateOrName(item.unit)} ${kindOf(item)}`);
+  return [...groups].sort(([, a], [, b]) => b.length - a.length);
+}
+
+type Verbs = readonly [one: string, several: string];
+
+function clause(unit: string, units: number, [one, several]: Verbs): string {
+  return units === 1 ? `${unit} ${one}` : `${units} instances of ${templateOf(unit)} ${several}`;
+}
+
+/** Finds failed runs of timer jobs that no unit state shows any more, as after a move or reboot. */
+export const findFailedTimerJobs: ProblemFinder = ({ snapshot, copies, now }) => {
+  if (snapshot.timers.size === 0) return [];
+  const shown = new Set(copies.filter(needsAttention).map(({ unit }) => unit));
+  const failed = [...snapshot.timers.keys()].sort().flatMap((timer) => {
+    const unit = snapshot.units.get(timer);
+    const run = mergeTimerHistory(snapshot, timer, now)?.run;
+    if (unit?.desiredState !== 'launched' || run === undefined || !hasTimerRunFailed(run))
+      return [];
+    const { triggered, isDelay } = unitFactsIn(snapshot, timer, unit.hash);
+    const job = triggered ?? timer;
+    // A timer that only delays a start fires again on the next machine, so no run is lost.
+    return shown.has(job) || (isDelay && run.result === 'unknown') ? [] : [{ ...run, job }];
+  });
+  return [...groupBy(failed, ({ job }) => templateOrName(job))].map(([subject, group]) => {
+    const [{ job, result, exit = null, machine, at }] = group;
+    const units = [...new Set(group.map((each) => each.job))];
+    const what = units.length === 1 ? job : `${units.length} instances of ${subject}`;
+    const isUnknown = result === 'unknown';
+    return {
+      subject,
+      title: `The last run of ${what} has ${isUnknown ? 'an unknown result' : 'failed'}`,
+      why: isUnknown
+        ? `${machine} has not reported its end, and it is not repeated.`
+        : `${formatUnitFailure(job, result, exit)} on ${machine}`,
+      remedy: `Wait for the next run, or start one now: musterctl run ${job}`,
+      units,
+      machines: [...new Set(group.map((each) => each.machine))],
+      since: at,
+    };
+  });
+};
+
+/** Finds units that a move with data has stopped. Only its musterctl starts them again. */
+export const findUnfinishedDataMoves: ProblemFinder = ({ snapshot: { units, files } }) =>
+  [...units.values()].flatMap(({ name, hash, project }) => {
+    if (!name.startsWith(dataMoveHelperPrefix) || project !== undefined) return [];
+    const file = tryParseUnitFile(files.get(hash));
+    const launched = file === null ? [] : optionValues(file, 'X-Move', 'Launched');
+    const stopped = launched.filter((unit) => units.get(unit)?.desiredState === 'loaded');
+    if (stopped.length === 0) return [];
+    return {
+      subject: name,
+      title: `A move with data has stopped ${shortList(stopped)}`,
+      why: 'The move is under way, or its musterctl was killed or has lost its connection.',
+      remedy: 'If it no longer runs, repeat the same musterctl move --with-data.',
+      units: stopped,
+    };
+  });

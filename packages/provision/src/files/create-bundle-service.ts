@@ -1,0 +1,67 @@
+import { statfs } from 'node:fs/promises';
+import { untilAborted } from '@muster/core';
+import type { AssignmentDiskStore } from '@muster/core';
+import { openBundleStore } from '@muster/files';
+import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
+import type { Registry } from '@muster/registry';
+import { defaultUnitDirectory } from '@muster/systemd';
+import type { Metrics } from '@muster/telemetry';
+import { LocalBundleManager } from './machine-bundles.ts';
+import { openBundleTimestampsFile, bundleStoreDirectory } from './store-files.ts';
+import type { MachineBundlesOptions } from './bundle-parts.ts';
+import { assignedBundles, installedBundles, mountedBundles } from './bundles-in-use.ts';
+
+/** Manages the bundles of `Files=` on this machine's disk. */
+export interface BundleService {
+  /** Can be used before `run` is called, because the API may receive an upload that early. */
+  readonly bundles: LocalBundleManager;
+  /** Resolves as soon as the signal aborts, even if the disk or etcd hangs. Never rejects. */
+  readonly run: (updateMachine: MachineRecordUpdater, signal: AbortSignal) => Promise<void>;
+  readonly close: () => Promise<void>;
+}
+
+interface BundleServiceOptions extends Pick<MachineBundlesOptions, 'architecture' | 'peers'> {
+  readonly assignments: AssignmentDiskStore;
+}
+
+export function createBundleService(
+  context: ComponentContext & { readonly registry: Registry; readonly metrics: Metrics },
+  { architecture, peers, assignments }: BundleServiceOptions,
+): BundleService {
+  const { config, running, registry, metrics, clock, env } = context;
+  const log = context.log.child({ component: 'files' });
+  let updateMachine: MachineRecordUpdater | null = null;
+  const reserveBytes = (): number => running.machine.capacity.reserved?.diskBytes ?? 0;
+  const directory = bundleStoreDirectory(config.state);
+  const store = openBundleStore({ directory, reserveBytes, log });
+  const bundles = new LocalBundleManager({
+    machine: running.machine.id,
+    architecture,
+    store,
+    registry: registry.copies,
+    peers,
+    inUse: {
+      assigned: () => assignedBundles(registry.agent, assignments),
+      installed: async () => installedBundles(defaultUnitDirectory(config.agent.manager, env)),
+      mounted: mountedBundles,
+    },
+    notes: openBundleTimestampsFile(config.state),
+    roomBytes: async () => {
+      // The store's directory may be a separate file system, or may not exist yet.
+      const { bavail, bsize } = await statfs(directory).catch(() => statfs(config.state));
+      return bavail * bsize - reserveBytes();
+    },
+    onRoom: (isLacking) => updateMachine?.({ lacksRoomForTrees: isLacking || undefined }),
+    clock,
+    log,
+    observer: metrics.bundles,
+  });
+  return {
+    bundles,
+    run: (update, signal) => {
+      updateMachine = update;
+      return Promise.race([bundles.run(signal), untilAborted(signal)]);
+    },
+    close: () => store.close(),
+  };
+}

@@ -1,0 +1,214 @@
+import { Listeners } from '@muster/core';
+import type { Unsubscribe } from '@muster/core';
+import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
+import type {
+  Digest,
+  FileSelection,
+  Manifest,
+  BundleProvider,
+  BundleStore,
+} from '@muster/core/files';
+import { BundleAnnouncer } from './announcer.ts';
+import { BundleJanitor } from './janitor.ts';
+import { BundleReplicator } from './replicator.ts';
+import { BundleDownloader } from './bundle-fetch.ts';
+import type { ProgressCallback } from './bundle-fetch.ts';
+import type { MachineBundlesOptions } from './bundle-parts.ts';
+
+/**
+ * Manages the bundles of one machine: it fetches, announces, checks and removes them. Each of these
+ * has a loop of its own, so that a long transfer or a refused write does not hold up the others.
+ */
+export class LocalBundleManager implements BundleProvider {
+  readonly architecture: string;
+  /** The store for the API. It protects an uploaded bundle from removal until its record exists. */
+  readonly served: BundleStore;
+  readonly #parts: MachineBundlesOptions;
+  readonly #announcer: BundleAnnouncer;
+  readonly #replicator: BundleReplicator;
+  readonly #janitor: BundleJanitor;
+  readonly #transfers = new SharedTransfers((...call) => this.#fetch(...call));
+  readonly #changed: Listeners;
+
+  constructor(parts: MachineBundlesOptions) {
+    this.architecture = parts.architecture;
+    this.#parts = parts;
+    this.#changed = new Listeners(parts.log);
+    this.#announcer = new BundleAnnouncer(parts, () => this.#mayBeAvailable());
+    this.#janitor = new BundleJanitor(parts, this.#announcer);
+    this.#replicator = new BundleReplicator(parts, (digest, signal) =>
+      this.provide(digest, () => undefined, signal),
+    );
+    this.served = this.#serve(parts.store);
+  }
+
+  /** Runs until the signal aborts. Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { store, registry } = this.#parts;
+    const ends = [
+      store.onChange(() => this.#announcer.loop.kick()),
+      store.onChange(() => this.#replicator.loop.kick()),
+      registry.onChange(() => this.#announcer.loop.kick()),
+      registry.onChange(() => this.#mayBeAvailable()),
+    ];
+    const loops = [this.#announcer.loop, this.#replicator, this.#janitor];
+    await Promise.all(loops.map((loop) => loop.run(signal)));
+    for (const end of ends) end();
+  }
+
+  pathOf(digest: Digest): string {
+    return this.#parts.store.pathOf(digest);
+  }
+
+  provide(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
+    return this.#janitor.claim(digest, async () => {
+      const manifest = await this.#parts.store.manifest(digest);
+      return manifest ?? this.#transfers.join(digest, progress, signal);
+    });
+  }
+
+  touchChanged(digest: Digest, replaced: Digest | null): Promise<void> {
+    return this.#parts.store.touchChanged(digest, replaced);
+  }
+
+  onChange(listener: () => void): Unsubscribe {
+    return this.#changed.add(listener);
+  }
+
+  #mayBeAvailable(): void {
+    this.#replicator.loop.kick();
+    this.#changed.call();
+  }
+
+  async #fetch(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
+    const { log, observer } = this.#parts;
+    const store: Pick<BundleStore, 'add'> = { add: (...call) => this.#add(...call) };
+    const transfer = new BundleDownloader({ ...this.#parts, store }, digest, progress, signal);
+    try {
+      const manifest = await transfer.run();
+      log.info({ tree: digest, bytes: manifest.bytes }, 'fetched a tree');
+      return manifest;
+    } catch (error) {
+      if (error instanceof FilesUnavailableError) observer?.failed('unavailable');
+      throw error;
+    }
+  }
+
+  /**
+   * Adds a bundle. On a full disk it frees space, and retries unless the stream was already opened.
+   */
+  async #add(...[manifest, open, options]: Parameters<BundleStore['add']>): Promise<void> {
+    const { store, observer } = this.#parts;
+    const stream = { isOpen: false };
+    const openOnce: typeof open = (missing) => {
+      stream.isOpen = true;
+      return open(missing);
+    };
+    try {
+      await store.add(manifest, openOnce, options).catch(async (error: unknown) => {
+        if (!(error instanceof FilesNoSpaceError)) throw error;
+        await this.#janitor.makeRoom();
+        if (stream.isOpen) throw error;
+        await store.add(manifest, open, options);
+      });
+    } catch (error) {
+      if (error instanceof FilesNoSpaceError) observer?.failed('no-space');
+      throw error;
+    }
+  }
+
+  async #upload(...call: Parameters<BundleStore['add']>): Promise<void> {
+    try {
+      await this.#add(...call);
+    } catch (error) {
+      // Report the machine as full only if it has no room at all, not if this bundle is too large.
+      const isFull = error instanceof FilesNoSpaceError && (await this.#parts.roomBytes()) <= 0;
+      if (isFull) this.#replicator.foundFull();
+      throw error;
+    }
+  }
+
+  async *#send(digest: Digest, selection: FileSelection): AsyncGenerator<Uint8Array> {
+    for await (const chunk of this.#parts.store.send(digest, selection)) {
+      this.#parts.observer?.transferred('sent', chunk.length);
+      yield chunk;
+    }
+  }
+
+  #serve(store: BundleStore): BundleStore {
+    const janitor = this.#janitor;
+    return {
+      list: () => store.list(),
+      onChange: (listener) => store.onChange(listener),
+      manifest: (digest) => store.manifest(digest),
+      missing: (manifest) => janitor.claim(manifest.digest, () => store.missing(manifest)),
+      add: (...call) => janitor.claim(call[0].digest, () => this.#upload(...call)),
+      send: (digest, selection) => this.#send(digest, selection),
+      verify: (digest, signal) => store.verify(digest, signal),
+      touchChanged: (digest, replaced) => store.touchChanged(digest, replaced),
+      damaged: () => store.damaged(),
+      remove: (digest, mayRemove) => store.remove(digest, mayRemove),
+      prune: (unusedMs) => store.prune(unusedMs),
+      close: () => store.close(),
+    };
+  }
+}
+
+type Fetch = (digest: Digest, progress: ProgressCallback, signal: AbortSignal) => Promise<Manifest>;
+
+interface Transfer {
+  readonly result: Promise<Manifest>;
+  readonly stop: AbortController;
+  /** Contains one progress listener for each waiting caller. */
+  readonly waiting: Listeners;
+  progress: Parameters<ProgressCallback> | null;
+}
+
+/** Shares one download among all callers who want a bundle, and cancels it when none is left. */
+class SharedTransfers {
+  readonly #fetch: Fetch;
+  readonly #running = new Map<Digest, Transfer>();
+
+  constructor(fetch: Fetch) {
+    this.#fetch = fetch;
+  }
+
+  join(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const transfer = this.#running.get(digest) ?? this.#begin(digest);
+      const report = (): void => void (transfer.progress && progress(...transfer.progress));
+      const unsubscribe = transfer.waiting.add(report);
+      const leave = (): void => {
+        unsubscribe();
+        reject(signal.reason);
+        if (transfer.waiting.size > 0) return;
+        this.#forget(digest, transfer);
+        transfer.stop.abort();
+      };
+      signal.addEventListener('abort', leave, { once: true });
+      void transfer.result
+        .finally(() => signal.removeEventListener('abort', leave))
+        .then(resolve, reject);
+      report();
+    });
+  }
+
+  #begin(digest: Digest): Transfer {
+    const stop = new AbortController();
+    const report: ProgressCallback = (...progress) => {
+      transfer.progress = progress;
+      transfer.waiting.call();
+    };
+    const result = Promise.resolve()
+      .then(() => this.#fetch(digest, report, stop.signal))
+      .finally(() => this.#forget(digest, transfer));
+    const transfer: Transfer = { result, stop, waiting: new Listeners(), progress: null };
+    this.#running.set(digest, transfer);
+    return transfer;
+  }
+
+  #forget(digest: Digest, transfer: Transfer): void {
+    if (this.#running.get(digest) === transfer) this.#running.delete(digest);
+  }
+}
