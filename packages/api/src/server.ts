@@ -138,7 +138,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       const isLocal = localPaths.has(path) || permission.isForRecovery === true;
       const refusal = isLocal ? null : (options.refusal?.() ?? null);
       if (refusal !== null) throw new HttpError(503, 'machine-refused', refusal);
-      if (permission.changesUnits === true) await options.units.assertNotHeld();
+      if (permission.changesUnits === true) await options.units.restores.assertNotHeld();
       if (target === null) {
         const { handler, params } = matchRoute(routes, method, path);
         const routed = { ...exchange, caller, params };

@@ -310,6 +310,8 @@ export type {
   StickyPinWrite,
   MachineLossWrite,
   StoredUnitDetail,
+  PolicyRegistry,
+  RestoreRegistry,
   UnitRegistry,
   UnitWrite,
   UnitWriteResult,

@@ -10,9 +10,7 @@ import type {
   OperatorMetadata,
   Maintenance,
   ParseResult,
-  Policy,
   ProjectRegistry,
-  Rebalance,
   RequestedMove,
   Unit,
   StoredUnitDetail,
@@ -22,8 +20,6 @@ import type {
   UpdateGroup,
 } from '@muster/core';
 import { StoreUnavailableError, templateOf } from '@muster/core';
-import { keptCopiesOf } from '@muster/core/recovery';
-import type { KeptCopy, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import type { RouteClaimWrite } from '@muster/core/routes';
 import { writeWithDomainClaim } from './records/claim-writes.ts';
 import { encodeRollingUpdate, parseRollingUpdate } from './records/rolling-update-codec.ts';
@@ -35,7 +31,6 @@ import {
 import type { ConditionalWrite, WriteOutcome } from './records/conditional-writes.ts';
 import type { SharedClusterView } from './view/cluster-view.ts';
 import {
-  encodePolicy,
   encodeSettings,
   parseAssignment,
   parseMachine,
@@ -43,15 +38,16 @@ import {
   parseUnit,
 } from './records/codec.ts';
 import { encodeAudit } from './records/audit-codec.ts';
+import { createPolicyRegistry } from './features/policy-registry.ts';
+import { createRestoreRegistry } from './features/restore-registry.ts';
 import { EtcdCredentialRegistry } from './features/credential-registry.ts';
 import { createAlertRegistry } from './features/notify-registry.ts';
 import { EtcdBundleRegistry } from './features/bundle-registry.ts';
 import { parseRouteCa } from './records/route-codec.ts';
 import { parseUnitState } from './records/state-codec.ts';
 import { encodeMaintenance } from './records/maintenance-codec.ts';
-import { encodeRequestedMoves, encodeRebalance } from './records/move-codec.ts';
+import { encodeRequestedMoves } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
-import { encodeRestore, keptCopyReleaseWrite } from './records/restore-codec.ts';
 import { pinsWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
 import { CompactedError, get, inChunks, singleKeyRange, put } from './store/store.ts';
@@ -75,6 +71,8 @@ export class EtcdUnitRegistry implements UnitRegistry {
   readonly history: RecordHistory;
   readonly credentials: UnitRegistry['credentials'];
   readonly notify: UnitRegistry['notify'];
+  readonly policy: UnitRegistry['policy'];
+  readonly restores: UnitRegistry['restores'];
   readonly bundles: UnitRegistry['bundles'];
   readonly #options: UnitRegistryOptions;
   readonly #hold: RestoreHoldGuard;
@@ -85,6 +83,14 @@ export class EtcdUnitRegistry implements UnitRegistry {
     this.#hold = new RestoreHoldGuard(options);
     this.credentials = new EtcdCredentialRegistry({ ...options, write: this.#one.bind(this) });
     this.notify = createAlertRegistry(options, (change) => this.#one(change));
+    this.policy = createPolicyRegistry(options.keys, this.#one.bind(this));
+    this.restores = createRestoreRegistry(options, this.#hold, {
+      one: (change) => this.#one(change),
+      all: async (changes) => {
+        const outcomes = await this.#write(changes);
+        if (outcomes.some(({ type }) => type !== 'written')) throw storeReplaced();
+      },
+    });
     this.projects = projectRegistry(options, {
       plain: async (changes) => (await this.#write(changes)).map(toResult),
       ofUnits: this.#changeUnits.bind(this),
@@ -226,18 +232,6 @@ export class EtcdUnitRegistry implements UnitRegistry {
     return result.type === 'written' && rest.length > 0 ? this.writePins(rest) : result;
   }
 
-  async writePolicy(policy: Omit<Policy, 'modRevision'>, expect: number): Promise<UnitWriteResult> {
-    return this.#one(recordWrite(this.#options.keys.policy, expect, policy, encodePolicy));
-  }
-
-  async writeRebalance(
-    rebalance: Omit<Rebalance, 'modRevision'> | null,
-    expect: number,
-  ): Promise<UnitWriteResult> {
-    const write = recordWrite(this.#options.keys.rebalance, expect, rebalance, encodeRebalance);
-    return this.#one(write, expect === 0);
-  }
-
   async noteRun(entry: RemovalAuditEntry): Promise<void> {
     await this.#one(unconditionalWrite([put(this.#options.keys.audit, encodeAudit([entry]))]));
   }
@@ -251,32 +245,6 @@ export class EtcdUnitRegistry implements UnitRegistry {
   async writeChange({ name, expect, record }: ChangeWrite): Promise<UnitWriteResult> {
     const key = this.#options.keys.change(name);
     return this.#one(recordWrite(key, expect, record, encodeRollingUpdate), true);
-  }
-
-  async kept(names: readonly string[]): Promise<ReadonlyMap<string, readonly KeptCopy[]>> {
-    const { identity, view } = this.#options;
-    const isRestored = await this.#hold.isRestored();
-    const { acceptedAt, keepsNoUnits } = identity.acceptance();
-    const keepsUnits = acceptedAt !== undefined && keepsNoUnits !== true;
-    if (!isRestored && !keepsUnits && !view.isLoaded()) return new Map();
-    const snapshot = (await view.open()).snapshot();
-    const all = names.map((name) => [name, keptCopiesOf(snapshot, name)] as const);
-    return new Map(all.filter(([, copies]) => copies.length > 0));
-  }
-
-  async assertNotHeld(): Promise<void> {
-    await this.#hold.compare();
-  }
-
-  async writeRestore(restore: Restore): Promise<UnitWriteResult> {
-    const { restore: key } = this.#options.keys;
-    return this.#one(recordWrite(key, restore.modRevision, restore, encodeRestore));
-  }
-
-  async releaseKept(releases: readonly KeptReleaseWrite[]): Promise<void> {
-    const writes = releases.map((r) => keptCopyReleaseWrite(this.#options.keys, r));
-    const outcomes = await this.#write(writes);
-    if (outcomes.some(({ type }) => type !== 'written')) throw storeReplaced();
   }
 
   cluster(): Promise<ClusterView> {

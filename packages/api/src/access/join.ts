@@ -111,7 +111,7 @@ export async function handleCertificateRenewal(
 /** Refuses an older server, which sends no version, during a hold. As leader it would ignore it. */
 async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry): Promise<void> {
   if (details?.['recordVersion'] !== undefined) return;
-  await units.assertNotHeld().catch((error: unknown) => {
+  await units.restores.assertNotHeld().catch((error: unknown) => {
     if (!(error instanceof RestoreHeldError)) throw error;
     const message =
       'this musterd is too old to be a server during the hold after a restore: upgrade it, or join after "musterctl accept"';

@@ -23,7 +23,7 @@ export async function writeSchedulerPolicy(
       ...(etcd === 'large' ? { etcd } : {}),
       origin,
     };
-    const written = await units.writePolicy(policy, snapshot.policy?.modRevision ?? 0);
+    const written = await units.policy.write(policy, snapshot.policy?.modRevision ?? 0);
     return written.type === 'written' ? { placement, rebalance, etcd, origin } : null;
   });
 }

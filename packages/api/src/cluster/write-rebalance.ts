@@ -55,7 +55,7 @@ async function write(
   { rebalance }: ClusterSnapshot,
   record: Omit<Rebalance, 'modRevision'> | null,
 ): Promise<Revision | null> {
-  const result = await units.writeRebalance(record, rebalance?.modRevision ?? 0);
+  const result = await units.policy.writeRebalance(record, rebalance?.modRevision ?? 0);
   return result.type === 'written' ? result.revision : null;
 }
 

@@ -84,7 +84,10 @@ async function* statusOf(inspector: UnitInspector, name: string): AsyncGenerator
 }
 
 async function findMachine(name: string, registry: UnitRegistry): Promise<string> {
-  const [detail, allKept] = await Promise.all([registry.detail(name), registry.kept([name])]);
+  const [detail, allKept] = await Promise.all([
+    registry.detail(name),
+    registry.restores.kept([name]),
+  ]);
   const kept = allKept.get(name) ?? [];
   if (detail === null && kept.length === 0)
     throw new NotFoundError(`unit "${name}" does not exist`);

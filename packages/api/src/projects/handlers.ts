@@ -47,7 +47,7 @@ export function projectHandlers(context: ApiContext): HandlersOf<typeof projectO
       ),
       POST: async (exchange) => {
         const [writer, name, request] = await read(exchange);
-        if (!isAllowedDuringHold(request)) await writer.units.assertNotHeld();
+        if (!isAllowedDuringHold(request)) await writer.units.restores.assertNotHeld();
         const body = await applyProject(writer, name, request);
         sendJson(exchange.res, body.hasChanges ? 202 : 200, body);
       },

@@ -88,7 +88,7 @@ async function postRelease(exchange: HttpExchange, context: ApiContext): Promise
   );
   addAuditUnits(exchange.req, [...new Set(kept.map(({ unit }) => unit))]);
   const due = [...new Set(kept)].filter((copy) => !isKeptCopyReleased(snapshot, copy));
-  await units.releaseKept(due.map(({ unit, machine }) => ({ unit, machine, origin })));
+  await units.restores.releaseKept(due.map(({ unit, machine }) => ({ unit, machine, origin })));
   for (const { name } of keptCredentials(snapshot)) {
     const stored = request.credentials?.includes(name) ? await units.credentials.read(name) : null;
     if (stored === null) continue;
@@ -133,7 +133,11 @@ async function acceptRestore(
     if (restore.hold !== 'held') return { revision };
     if (refusal !== null) throw new HttpError(409, 'not-now', refusal);
     assertNoWorse(renderRestore(snapshot, null), seen);
-    const written = await units.writeRestore({ ...restore, hold: 'accepted', acceptedBy: origin });
+    const written = await units.restores.write({
+      ...restore,
+      hold: 'accepted',
+      acceptedBy: origin,
+    });
     return written.type === 'written' ? { revision: written.revision } : null;
   });
 }

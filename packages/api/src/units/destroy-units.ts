@@ -63,7 +63,7 @@ async function releaseDestroyed(
     const machines = [states, assignments].flatMap((all) => [...(all.get(unit)?.keys() ?? [])]);
     return [...new Set(machines)].map((machine) => ({ unit, machine, origin }));
   });
-  await registry.releaseKept(releases);
+  await registry.restores.releaseKept(releases);
 }
 
 /**
@@ -76,10 +76,12 @@ async function releaseUnknown(
   origin: Origin,
 ): Promise<void> {
   const gone = [...results.values()].filter(({ result }) => result === 'absent');
-  const kept = await registry.kept(gone.map(({ name }) => name));
+  const kept = await registry.restores.kept(gone.map(({ name }) => name));
   if (kept.size === 0) return;
   const copies = [...kept.values()].flat();
-  await registry.releaseKept(copies.map(({ unit, machine }) => ({ unit, machine, origin })));
+  await registry.restores.releaseKept(
+    copies.map(({ unit, machine }) => ({ unit, machine, origin })),
+  );
   for (const each of gone)
     if (kept.has(each.name)) results.set(each.name, { ...each, result: 'destroyed' });
 }

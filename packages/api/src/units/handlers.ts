@@ -70,7 +70,7 @@ async function getUnit(exchange: HttpExchange, { units }: ApiContext): Promise<v
   const detail = await units.detail(name);
   if (detail === null) throw new NotFoundError(`unit "${name}" does not exist`);
   // The detail has only the states of the machines that the unit is assigned to.
-  const kept = (await units.kept([name])).get(name) ?? [];
+  const kept = (await units.restores.kept([name])).get(name) ?? [];
   const assigned = new Set(detail.assignments.map(({ machine }) => machine));
   const states = [...detail.states, ...kept.filter(({ machine }) => !assigned.has(machine))];
   sendJson(exchange.res, 200, renderUnitDetail({ ...detail, states }));

@@ -8,7 +8,7 @@ export async function assertAllowedDuringHold(
   registry: UnitRegistry,
   requests: readonly CheckedUnitRequest[],
 ): Promise<void> {
-  if (!requests.every(onlyStops)) await registry.assertNotHeld();
+  if (!requests.every(onlyStops)) await registry.restores.assertNotHeld();
 }
 
 function onlyStops({ content, replace, restart, stop, desiredState }: CheckedUnitRequest): boolean {
@@ -21,5 +21,5 @@ export async function restoreHoldField(
   registry: UnitRegistry,
 ): Promise<{ readonly isHeld?: true }> {
   const ifHeld = fallbackOnError(RestoreHeldError, { isHeld: true } as const);
-  return registry.assertNotHeld().then(() => ({}), ifHeld);
+  return registry.restores.assertNotHeld().then(() => ({}), ifHeld);
 }

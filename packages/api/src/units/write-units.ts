@@ -33,7 +33,7 @@ import { noPlacements, readPlacements } from './unit-placements.ts';
 import type { UnitPlacements } from './unit-placements.ts';
 
 type Stored = ReadonlyMap<string, StoredUnit>;
-type Kept = Awaited<ReturnType<UnitRegistry['kept']>>;
+type Kept = Awaited<ReturnType<UnitRegistry['restores']['kept']>>;
 type WriteDecision = Extract<UnitWriteDecision, { type: 'write' }>;
 type Settled = Exclude<UnitWriteDecision, { type: 'refused' }>;
 
@@ -57,7 +57,7 @@ export async function writeUnits(
     assertFeatureSupported((await registry.cluster()).snapshot());
   const results = new Map<string, UnitWriteResultBody>();
   const requestId = randomUUID();
-  const kept = await registry.kept(checked.map(({ name }) => name));
+  const kept = await registry.restores.kept(checked.map(({ name }) => name));
   const created = await createUnread(registry, checked, reader, { origin, requestId, kept });
   if (created !== null) return [created];
   let remaining = checked;
@@ -152,7 +152,7 @@ export async function dryRunUnits(
     stored,
     changes,
     placements,
-    kept: await registry.kept(checked.map(({ name }) => name)),
+    kept: await registry.restores.kept(checked.map(({ name }) => name)),
     origin,
     requestId: randomUUID(),
   });

@@ -103,7 +103,7 @@ export async function install(
     const flags = { isReady: true, isEndpoint: true, lostMember: null };
     await roster.changeServers(() => [{ machine: id, hostname, address, ...flags }]);
     if (isLarge)
-      await registry.units.writePolicy({ placement: 'spread', etcd: 'large', origin }, 0);
+      await registry.units.policy.write({ placement: 'spread', etcd: 'large', origin }, 0);
     say(`adding ${workers.length} users to etcd`);
     await users.addWorkers(new Map(workers.map((each) => [etcdUserOf(each), each.name])));
     await users.addServer(etcdUserOf(server));

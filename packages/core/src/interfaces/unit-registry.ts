@@ -79,6 +79,34 @@ export interface StickyPinWrite {
   readonly placementRevision?: Revision;
 }
 
+/** Writes the settings of the whole cluster. `expect` is the expected mod revision, or 0. */
+export interface PolicyRegistry {
+  write(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
+  /** Writes the rebalance record, or removes it if `rebalance` is null. */
+  writeRebalance(
+    rebalance: Omit<Rebalance, 'modRevision'> | null,
+    expect: Revision,
+  ): Promise<UnitWriteResult>;
+}
+
+/** The API's access to the record of a restore, and to the copies that were kept after it. */
+export interface RestoreRegistry {
+  /** Replaces the record, if it still has `restore.modRevision`. */
+  write(restore: Restore): Promise<UnitWriteResult>;
+  /** Throws {RestoreHeldError} during a hold. After it has seen none, it stops reading etcd. */
+  assertNotHeld(): Promise<void>;
+  /**
+   * Returns the kept copies of these units. That needs a cluster view, so the result is empty
+   * unless a restore is recorded, this machine keeps units, or a view is cached anyway.
+   */
+  kept(names: readonly string[]): Promise<ReadonlyMap<string, readonly KeptCopy[]>>;
+  /**
+   * Releases kept copies, so that the restored records apply to them. During a hold, this takes
+   * effect when the hold ends. The call is idempotent.
+   */
+  releaseKept(releases: readonly KeptReleaseWrite[]): Promise<void>;
+}
+
 /**
  * The API's access to etcd. During the hold after a restore, each write that would change units
  * throws {RestoreHeldError}, unless it only stops or destroys them.
@@ -123,30 +151,10 @@ export interface UnitRegistry {
   ): Promise<UnitWriteResult>;
   /** Writes up to 60 pins in each transaction, and ends at the first one that has a conflict. */
   writePins(pins: readonly StickyPinWrite[]): Promise<UnitWriteResult>;
-  writePolicy(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
-  /** Writes the rebalance record, or removes it if `rebalance` is null. */
-  writeRebalance(
-    rebalance: Omit<Rebalance, 'modRevision'> | null,
-    expect: Revision,
-  ): Promise<UnitWriteResult>;
   writeMoves(moves: readonly RequestedMove[], expect: Revision): Promise<UnitWriteResult>;
   /** Writes the audit entry for a `musterctl run` that is about to begin. */
   noteRun(entry: Extract<RemovalAuditEntry, { readonly type: 'run' }>): Promise<void>;
   writeChange(write: ChangeWrite): Promise<UnitWriteResult>;
-  /**
-   * Releases kept copies, so that the restored records apply to them. During a hold, this takes
-   * effect when the hold ends. The call is idempotent.
-   */
-  releaseKept(releases: readonly KeptReleaseWrite[]): Promise<void>;
-  /**
-   * Returns the kept copies of these units. That needs a cluster view, so the result is empty
-   * unless a restore is recorded, this machine keeps units, or a view is cached anyway.
-   */
-  kept(names: readonly string[]): Promise<ReadonlyMap<string, readonly KeptCopy[]>>;
-  /** Throws {RestoreHeldError} during a hold. After it has seen none, it stops reading etcd. */
-  assertNotHeld(): Promise<void>;
-  /** Replaces the record, if it still has `restore.modRevision`. */
-  writeRestore(restore: Restore): Promise<UnitWriteResult>;
   /**
    * Returns a view of all records. The first call reads them, which takes a moment. The records are
    * dropped from memory when nobody has used a view for a minute.
@@ -160,6 +168,8 @@ export interface UnitRegistry {
   readonly credentials: CredentialRegistry;
   readonly history: RecordHistory;
   readonly notify: AlertSettingsRegistry;
+  readonly policy: PolicyRegistry;
   readonly projects: ProjectRegistry;
+  readonly restores: RestoreRegistry;
   readonly bundles: BundleRegistry;
 }

@@ -23,7 +23,7 @@ async function joined(text = sleeper): Promise<void> {
 
 async function requestRebalance(more: Partial<Rebalance> = {}, via = 1): Promise<void> {
   const asked = { origin: { by: 'kim' }, limit: null, atOnce: 1, moved: 0, moves: [], ...more };
-  await cluster.machine(via).registry.units.writeRebalance(asked, 0);
+  await cluster.machine(via).registry.units.policy.writeRebalance(asked, 0);
 }
 
 function record(): Rebalance | null {
@@ -115,7 +115,7 @@ test('with rebalance=auto, a rebalance starts a minute after a machine has joine
   const origin = { by: 'kim' };
   await cluster
     .machine(1)
-    .registry.units.writePolicy({ placement: 'spread', rebalance: 'auto', origin }, 0);
+    .registry.units.policy.write({ placement: 'spread', rebalance: 'auto', origin }, 0);
   await cluster.clock.advance(55_000);
   expect(Object.values(await watch(250)).flat()).not.toContain('3');
   const seen = await watch(30_000);
@@ -127,7 +127,7 @@ test('with rebalance=auto, instances that have failed over to one machine are sp
   cluster = new MemoryCluster(3, { leasesExpire: true });
   await cluster.start();
   const policy = { placement: 'spread', rebalance: 'auto', origin: { by: 'kim' } } as const;
-  await cluster.machine(1).registry.units.writePolicy(policy, 0);
+  await cluster.machine(1).registry.units.policy.write(policy, 0);
   for (const i of [1, 2, 3]) await cluster.write(`web@${i}.service`, sleeper);
   await cluster.clock.advance(70_000);
   const counts = () => Promise.all(cluster.machines.map(async (m) => (await m.up()).length));

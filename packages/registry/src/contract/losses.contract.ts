@@ -98,9 +98,9 @@ export function describeLossContract(name: string, make: () => Promise<StoreFixt
     test('the API and the leader write and remove a rebalance only at the expected revision', async () => {
       const first = await leader();
       const requested = { origin: { by: 'kim' }, limit: 2, atOnce: 1, moved: 0, moves: [] };
-      const written = await b.units.writeRebalance(requested, 0);
+      const written = await b.units.policy.writeRebalance(requested, 0);
       expect(written).toEqual({ type: 'written', revision: expect.any(Number) });
-      expect(await b.units.writeRebalance(requested, 0)).toEqual({ type: 'conflict' });
+      expect(await b.units.policy.writeRebalance(requested, 0)).toEqual({ type: 'conflict' });
       const view = await b.units.cluster();
       const seen = await until('the requested rebalance', () => view.snapshot().rebalance);
       expect(seen).toEqual({ ...requested, modRevision: seen.modRevision });
@@ -108,7 +108,9 @@ export function describeLossContract(name: string, make: () => Promise<StoreFixt
         'committed',
       );
       expect(await first.writeRebalance(null, seen.modRevision)).toBe('conflict');
-      expect(await b.units.writeRebalance(null, seen.modRevision)).toEqual({ type: 'conflict' });
+      expect(await b.units.policy.writeRebalance(null, seen.modRevision)).toEqual({
+        type: 'conflict',
+      });
       const then = await until('the move', () => {
         const { rebalance } = view.snapshot();
         return rebalance?.moved === 1 && rebalance;

@@ -253,9 +253,9 @@ export function describeRegistryContract(name: string, make: () => Promise<Store
       const view = await b.units.cluster();
       expect(view.snapshot().policy).toBeNull();
       const policy = { placement: 'pack' as const, origin: { by: 'kim' } };
-      const written = await a.units.writePolicy(policy, 0);
+      const written = await a.units.policy.write(policy, 0);
       expect(written).toEqual({ type: 'written', revision: expect.any(Number) });
-      expect(await a.units.writePolicy(policy, 0)).toEqual({ type: 'conflict' });
+      expect(await a.units.policy.write(policy, 0)).toEqual({ type: 'conflict' });
       const seen = await until('the policy', () => view.snapshot().policy);
       expect(seen).toMatchObject(policy);
     });

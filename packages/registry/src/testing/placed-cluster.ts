@@ -71,7 +71,6 @@ export class PlacedCluster {
         await this.beforeWrite();
         return units.writeChange(write);
       },
-      releaseKept: (releases) => units.releaseKept(releases),
       seemsAbsent: (name) => units.seemsAbsent(name),
       detail: (name) => units.detail(name),
       write: (writes, claim) => this.#write(writes, claim),
@@ -87,25 +86,11 @@ export class PlacedCluster {
         return units.writeLosses(losses);
       },
       writeUpdateGroup: (name, group, expect) => units.writeUpdateGroup(name, group, expect),
-      writePolicy: async (policy, expect) => {
-        await this.beforeWrite();
-        return units.writePolicy(policy, expect);
-      },
-      writeRebalance: async (rebalance, expect) => {
-        await this.beforeWrite();
-        return units.writeRebalance(rebalance, expect);
-      },
       writeMoves: async (moves, expect) => {
         await this.beforeWrite();
         return units.writeMoves(moves, expect);
       },
-      kept: (names) => units.kept(names),
       noteRun: (entry) => units.noteRun(entry),
-      assertNotHeld: () => units.assertNotHeld(),
-      writeRestore: async (restore) => {
-        await this.beforeWrite();
-        return units.writeRestore(restore);
-      },
       cluster: () => {
         this.views += 1;
         return units.cluster();
@@ -113,6 +98,23 @@ export class PlacedCluster {
       routeCaCertificate: () => units.routeCaCertificate(),
       history: units.history,
       projects: units.projects,
+      policy: {
+        write: async (policy, expect) => {
+          await this.beforeWrite();
+          return units.policy.write(policy, expect);
+        },
+        writeRebalance: async (rebalance, expect) => {
+          await this.beforeWrite();
+          return units.policy.writeRebalance(rebalance, expect);
+        },
+      },
+      restores: {
+        ...units.restores,
+        write: async (restore) => {
+          await this.beforeWrite();
+          return units.restores.write(restore);
+        },
+      },
       credentials: units.credentials,
       notify: units.notify,
       bundles: units.bundles,

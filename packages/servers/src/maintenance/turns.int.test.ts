@@ -132,7 +132,7 @@ test('etcd=large restarts each member once, and moves its metrics to a socket', 
   const policy = { placement: 'spread', origin: { by: 'kim' } } as const;
   const all = (): Promise<string[]> => Promise.all(cluster.servers.map(settingsOf));
   const before = await all();
-  await units.writePolicy({ ...policy, etcd: 'large' }, 0);
+  await units.policy.write({ ...policy, etcd: 'large' }, 0);
   for (const server of cluster.servers) cluster.maintain(server);
   await until('all have restarted', () => restarts().every((count) => count > 0));
   await untilAtRest();
@@ -145,7 +145,7 @@ test('etcd=large restarts each member once, and moves its metrics to a socket', 
   }
   expect(restarts()).toEqual([1, 1, 1, 1]);
 
-  await units.writePolicy(policy, (await units.cluster()).snapshot().policy?.modRevision ?? 0);
+  await units.policy.write(policy, (await units.cluster()).snapshot().policy?.modRevision ?? 0);
   await until('all have restarted again', () => restarts().every((count) => count > 1));
   await untilAtRest();
   expect([restarts(), await all()]).toEqual([[2, 2, 2, 2], before]);

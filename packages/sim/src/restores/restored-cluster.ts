@@ -70,7 +70,9 @@ export class RestoredCluster extends MemoryCluster {
   async replace(...units: readonly string[]): Promise<void> {
     const copies = keptCopies(await this.snapshot()).filter(({ unit }) => units.includes(unit));
     const origin = { by: 'test' };
-    await this.machine(1).registry.units.releaseKept(copies.map((copy) => ({ ...copy, origin })));
+    await this.machine(1).registry.units.restores.releaseKept(
+      copies.map((copy) => ({ ...copy, origin })),
+    );
   }
 
   /** The maps of the result change with the cluster. */
