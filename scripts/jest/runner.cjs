@@ -7,6 +7,9 @@ const maxLanes = 6;
 /** The duration of a lab file that does not state one. */
 const usualSeconds = 30;
 
+/** A new worker has to load the modules again, so it gets this many files that only compute. */
+const filesPerBatch = 12;
+
 const isOfKind = (kind) => (test) => new RegExp(`\\.${kind}\\.test\\.ts$`).test(test.path);
 const needsWholeComputer = (test) =>
   isOfKind('release')(test) || readFileSync(test.path, 'utf8').startsWith('// lab: alone\n');
@@ -73,12 +76,13 @@ module.exports = class LanesRunner extends EmittingTestRunner {
     const hasFewLabs = chains.length <= half;
     const integrating = run(integration, cores + half);
     if (!hasFewLabs) await integrating;
-    const jobs = [
-      () => run(computing, hasFewLabs ? cores : half),
-      ...chains.map((chain) => () => run(chain, 1)),
-    ];
-    const lane = async () => {
-      while (jobs.length > 0) await jobs.shift()();
+    // The first lane computes and the others run labs. A lane that has finished helps the others.
+    const takeLabs = () => chains.length > 0 && run(chains.shift(), 1);
+    const [batchSize, workers] = hasFewLabs ? [Infinity, cores] : [filesPerBatch * half, half];
+    const takeBatch = () => computing.length > 0 && run(computing.splice(0, batchSize), workers);
+    const lane = async (_, index) => {
+      const [first, second] = index === 0 ? [takeBatch, takeLabs] : [takeLabs, takeBatch];
+      while (chains.length + computing.length > 0) await (first() || second());
     };
     await Promise.all([
       integrating,
