@@ -237,7 +237,7 @@ test.each<[string, string, string | null, number, string]>([
     '/v1/units/a.service',
     '{"desired":"x"}',
     400,
-    'body has the unknown key "desired"; known are name, file, desiredState, restart, startFailed, stop, replace, rolling',
+    'body has the unknown key "desired"; known are name, file, desiredState, restart, startFailed, stop, replace, rolling, force',
   ],
   [
     'PUT',
