@@ -16,7 +16,7 @@ test('a process that is killed at random moments leaves only whole bundles and f
   );
   const script = storeScript(
     `const sizes = ${JSON.stringify(sizes)};
-    const tree = treeOf(Object.fromEntries(sizes.map((size, i) => [i + '/' + i, noise(i, size)])));
+    const tree = bundleOf(Object.fromEntries(sizes.map((size, i) => [i + '/' + i, noise(i, size)])));
     for (;;) {
       await add(store, tree);
       await store.remove(tree.digest, async () => true);
@@ -62,7 +62,7 @@ test('without root and with any umask, all can read a bundle, and it can be remo
   const script = storeScript(
     `if (process.getuid() === 0) process.setuid(65534);
     process.umask(0o077);
-    const tree = treeOf({ 'bin/web*': 'web', text: 'text' });
+    const tree = bundleOf({ 'bin/web*': 'web', text: 'text' });
     await add(store, tree);
     const paths = ['../../..', '../..', '..', '.', 'bin', 'bin/web', 'text'];
     const modeOf = (path) => fs.statSync(store.pathOf(tree.digest) + '/' + path).mode & 0o7777;
@@ -83,7 +83,7 @@ test('Node warns of nothing when many bundles are added at once', () => {
   const script = storeScript(
     `process.on('warning', ({ name }) => console.log(name));
     const adding = (i) => {
-      const { manifest, open } = treeOf({ a: 'text ' + i });
+      const { manifest, open } = bundleOf({ a: 'text ' + i });
       return store.add(manifest, open, new AbortController());
     };
     await Promise.all(Array.from({ length: 12 }, (_, i) => adding(i)));

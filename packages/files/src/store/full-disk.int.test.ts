@@ -23,7 +23,7 @@ function onSmallDisk(body: string): string[] {
 test('a bundle for which the bytes or the inodes do not suffice is refused before it is sent', () => {
   const lines = onSmallDisk(`
     const many = Object.fromEntries(Array.from({ length: 100 }, (_, i) => [i + '/file', 'n' + i]));
-    for (const tree of [treeOf({ a: Buffer.alloc(5 << 20) }), treeOf(many)]) {
+    for (const tree of [bundleOf({ a: Buffer.alloc(5 << 20) }), bundleOf(many)]) {
       console.log(await attempt(tree), tree.asked.length);
     }`);
   expect(lines).toEqual([
@@ -34,7 +34,7 @@ test('a bundle for which the bytes or the inodes do not suffice is refused befor
 
 test('a disk that fills up during a transfer gets its room back, and keeps its bundles', () => {
   const lines = onSmallDisk(`
-    const [old, tree] = [treeOf({ a: 'old' }), treeOf({ a: noise(1, 1 << 20), b: noise(2, 2 << 20) })];
+    const [old, tree] = [bundleOf({ a: 'old' }), bundleOf({ a: noise(1, 1 << 20), b: noise(2, 2 << 20) })];
     await add(store, old);
     let free;
     const open = (selection) => {

@@ -2,9 +2,9 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 
 const imports = `import * as fs from 'node:fs';
-  import { openTreeStore } from '../index.ts';
-  import { add, digestAt, never, noise, treeOf } from './test-store.ts';
-  const store = openTreeStore({ directory: process.argv[2], reserveBytes: () => 0, log: console });`;
+  import { openBundleStore } from '../index.ts';
+  import { add, digestAt, never, noise, bundleOf } from './test-store.ts';
+  const store = openBundleStore({ directory: process.argv[2], reserveBytes: () => 0, log: console });`;
 
 /**
  * Bundles and minifies a program, as musterd is built. Its argument is the directory of `store`.
