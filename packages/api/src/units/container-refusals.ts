@@ -35,7 +35,7 @@ export function needsContainerCheck(unit: OwnedUnitFile): boolean {
 
 /**
  * Says why new or changed units would damage other containers, or would not work as written.
- * What is stored already is never refused. `--force` overrides all of these.
+ * Unchanged stored units are never refused. `--force` overrides all of these.
  * @param adopted - units that will belong to the project of the written ones
  * @param isUndo - the files have run before, so only a name that was taken since then refuses them
  */

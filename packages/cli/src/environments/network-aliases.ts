@@ -11,7 +11,7 @@ export function networkAliasFinder(
   const mentions = [...values].filter((value) => value.includes('systemd-'));
   return (unit) => {
     const type = quadletTypeIn(unit);
-    // Nobody calls a job, and a changed file would run it again.
+    // A job needs no alias, because it has no clients, and a changed file would run it again.
     if (type === null || lastOption(unit, 'Service', 'Type') === 'oneshot') return null;
     const section = type === 'pod' ? 'Pod' : 'Container';
     const given = lastOption(unit, section, `${section}Name`);

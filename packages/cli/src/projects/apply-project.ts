@@ -208,7 +208,7 @@ function undoNote(apply: Following, number: number, rollout: RolloutBody | null)
   return `${note}. To undo it: ${apply.programName} rollout undo ${apply.project}`;
 }
 
-/** What musterctl has seen of a revision before the leader's undo replaces it. */
+/** The last state of a revision that musterctl saw before the leader's undo replaced it. */
 class FailedRevision {
   rollout: RolloutBody | null = null;
   /** The plan of the undo, which can be made only beforehand. It is used only for the output. */

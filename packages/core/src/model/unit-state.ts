@@ -93,7 +93,7 @@ export interface UnitState {
   readonly modRevision: Revision;
 }
 
-/** What podman says about the running container of a unit. */
+/** The image and volumes of the running container of a unit, from `podman inspect`. */
 export interface RunningContainer {
   /** The full name under which the image was started. */
   readonly image: string;

@@ -9,7 +9,7 @@ export class FakeContainers implements ContainerRuntime {
   readonly registry = new Map<string, number>();
   /** The generator refuses files with these keys. */
   readonly unknownKeys = new Set<string>();
-  /** What `inspect` answers, by unit. */
+  /** The results of `inspect`, by unit. */
   readonly running = new Map<string, RunningContainer | Error>();
   version = 'test';
   generated = 0;
