@@ -194,7 +194,7 @@ export {
   rebootNeedValues,
   updateGroupMetadataKey,
 } from './model/update.ts';
-export type { EtcdMember, MachineOsStatus, UpdateGroup } from './model/update.ts';
+export type { EtcdMember, MachineOsStatus, OutdatedReport, UpdateGroup } from './model/update.ts';
 export { usageSampleCacheMs, usageBetweenSamples } from './model/usage.ts';
 export type { CopyUsage, CgroupCounters, UsageSample } from './model/usage.ts';
 

@@ -11,6 +11,8 @@ export { MemoryCheckpointStore } from './fake/memory-checkpoint-store.ts';
 export { FileCheckpointStore } from './manager/checkpoint-store.ts';
 export { BusOsRebootServices } from './host/host-system.ts';
 export type { OsRebootServices, LogindInhibitor } from './host/host-system.ts';
+export { findReplacedFile, systemUnitCgroups } from './host/replaced-files.ts';
+export type { ReplacedFile } from './host/replaced-files.ts';
 export {
   findHostDirectoryConflict,
   findLeftoverDirectory,

@@ -7,6 +7,7 @@ import { BusOsRebootServices } from '@muster/systemd';
 import type { LocalExecRunner } from '@muster/systemd';
 import { openBootStateFile, OsStateReporter, readOsVersion } from './os-state-reporter.ts';
 import { localEtcdMemberIds } from './local-members.ts';
+import { hostSources, watchOutdatedUnits } from './outdated-units.ts';
 import { rebootRequiredFile } from './reboot-need.ts';
 import { runShellCommand } from './shell-command.ts';
 import type { ShellCommandResult } from './shell-command.ts';
@@ -63,6 +64,7 @@ export async function createOsUpdates(
       clock,
       log,
     });
+    void watchOutdatedUnits({ ...hostSources(systemd), clock, log, state }, signal);
     // Waiting for the loop could deadlock: the reboot command may wait for musterd to stop.
     await Promise.race([loop.run(signal), untilAborted(signal)]);
     await host.close();

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { join } from 'node:path';
-import type { Log, MachineOsStatus, Revision } from '@muster/core';
+import type { Log, MachineOsStatus, OutdatedReport, Revision } from '@muster/core';
 import { rebootNeedValues } from '@muster/core';
 import { isJsonObject, readFileIfPresent, StateFile } from '@muster/host';
 import type { OsStatusPublisher } from '@muster/registry';
@@ -28,6 +28,7 @@ interface OsStateReporterOptions {
 export class OsStateReporter {
   readonly #options: OsStateReporterOptions;
   #notes: PerBootOsState;
+  #outdated: OutdatedReport | null = null;
   #findings: Findings = { bootedAt: null, staysUp: null, etcdMembers: null, failedUnits: null };
 
   constructor(options: OsStateReporterOptions) {
@@ -82,6 +83,12 @@ export class OsStateReporter {
     this.#options.reporter.report(this.#system());
   }
 
+  foundOutdated(outdated: OutdatedReport | null): void {
+    if (isDeepStrictEqual(outdated, this.#outdated)) return;
+    this.#outdated = outdated;
+    this.#options.reporter.report(this.#system());
+  }
+
   /** Sets `goesDown` in etcd if the permission still has this revision. Returns whether it did. */
   async goDown(permission: Revision): Promise<boolean> {
     const { staysUp: _staysUp, ...system } = this.#system();
@@ -102,6 +109,7 @@ export class OsStateReporter {
       ...(since === null ? {} : { since }),
       ...(etcdMembers === null ? {} : { etcdMembers }),
       ...(failedUnits === null ? {} : { failedUnits }),
+      ...(this.#outdated === null ? {} : { outdated: this.#outdated }),
       ...(staysUp === null ? {} : { staysUp }),
       ...(goesDown ? { goesDown } : {}),
     };

@@ -16,6 +16,7 @@ import { validateBody, validateQuery, readValidJson } from '../v1/check-body.ts'
 import { machineIdInPath } from '../v1/read-request.ts';
 import type { osUpdateOperations } from './operations.ts';
 import { previewReboot, requestReboot } from './write-reboot.ts';
+import { renderOutdatedUnits } from './render-outdated.ts';
 import { renderAbsentUpdateRows, renderOsUpdates } from './render-updates.ts';
 import { writeUpdateGroup } from './write-group.ts';
 
@@ -61,7 +62,8 @@ export function osUpdateHandlers(
         const now = { at: clock.now(), members: members ?? null };
         const body = renderOsUpdates(snapshot, explainer, now);
         const absent = renderAbsentUpdateRows(snapshot, holders, body);
-        await sendList(exchange, toJsonBuffer({ ...body, absent, ...silence }));
+        const outdated = renderOutdatedUnits(snapshot);
+        await sendList(exchange, toJsonBuffer({ ...body, absent, outdated, ...silence }));
       },
     },
     '/v1/updates/{group}': {

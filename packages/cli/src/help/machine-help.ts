@@ -136,7 +136,7 @@ export const machineHelp = {
       ['reboot node-1 --dry-run', 'shows what would move, be down, or stand in the way'],
     ],
   },
-  updates: { examples: [['updates', 'shows which machines need a reboot']] },
+  updates: { examples: [['updates', 'shows what needs a reboot or a restart']] },
   'updates show': {
     examples: [['updates show -o json', 'prints it as JSON, with all settings']],
   },

@@ -5,6 +5,7 @@ import { escapeControls } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
+import { outdatedUnitLines } from './outdated-lines.ts';
 
 export type MachineOsUpdateRow = OsUpdatesBody['machines'][number];
 type Group = OsUpdatesBody['groups'][number];
@@ -55,6 +56,7 @@ export function osUpdateStatusLines(
     ...formatTable(['GROUP', 'SLOTS', 'WINDOW', 'STATE'], groupRows, hasColour),
     '',
     ...formatTable(header, [...rows, ...absentRows], hasColour),
+    ...outdatedUnitLines(body, nameOf),
   ];
 }
 

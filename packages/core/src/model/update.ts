@@ -24,6 +24,18 @@ export interface MachineOsStatus {
   readonly etcdMembers?: readonly string[];
   /** Failed units of the host, sorted. They are only read while the machine has to reboot. */
   readonly failedUnits?: readonly string[];
+  /** Absent if no unit runs replaced files, and with an older musterd. It never causes a reboot. */
+  readonly outdated?: OutdatedReport;
+}
+
+/** The units of a machine that still run a program or library which was replaced on disk. */
+export interface OutdatedReport {
+  /** Sorted. A template stands for one or more of its instances, and `file` is one example. */
+  readonly units: readonly { readonly name: string; readonly file: string }[];
+  /** How many more entries `units` would have without its limit. */
+  readonly omitted: number;
+  /** Why the list may be incomplete. */
+  readonly error?: string;
 }
 
 /** The placeholder that update_engine reports for an installed version that it has forgotten. */

@@ -1,4 +1,5 @@
 import * as Type from '@sinclair/typebox';
+import { outdatedResponse } from './outdated-schemas.ts';
 import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
   enumOf,
@@ -106,6 +107,7 @@ export const osUpdatesResponse = snapshotResponse('Updates', {
     }),
     'The other unreachable machines, which may or may not need a reboot. Sorted by ID.',
   ),
+  outdated: Type.Optional(outdatedResponse),
 });
 
 export const rebootBegunResponse = Type.Object(

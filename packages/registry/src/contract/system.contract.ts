@@ -12,6 +12,7 @@ const system: MachineOsStatus = {
   nextVersion: '2',
   etcdMembers: [],
   failedUnits: ['a.service'],
+  outdated: { units: [{ name: 'b.service', file: '/usr/bin/b' }], omitted: 0 },
 };
 const task = {
   type: 'reboot',

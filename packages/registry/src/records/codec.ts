@@ -212,6 +212,13 @@ const systemFields: field.FieldReaderTable<MachineOsStatus> = {
   staysUp: field.optional(field.text),
   etcdMembers: field.optional(field.texts),
   failedUnits: field.optional(field.texts),
+  outdated: field.optional(
+    field.object({
+      units: field.objects({ name: field.text, file: field.text }),
+      omitted: field.count,
+      error: field.optional(field.text),
+    }),
+  ),
   goesDown: field.trueOrAbsent,
 };
 

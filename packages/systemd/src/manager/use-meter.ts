@@ -59,7 +59,7 @@ export class UsageMeter {
 /* Reads the files of cgroup v2. They are in memory, so the reads are synchronous. */
 
 /** Returns a manager's cgroup. On a hybrid system it is in `unified`, and counts only CPU time. */
-function managerCgroup(mount: string, manager: ManagerKind): string {
+export function managerCgroup(mount: string, manager: ManagerKind): string {
   const top = existsSync(join(mount, 'cgroup.controllers')) ? mount : join(mount, 'unified');
   if (manager === 'system') return top;
   const uid = process.getuid?.() ?? 0;
@@ -71,7 +71,7 @@ function hasMemoryController(cgroup: string): boolean {
 }
 
 /** Yields the name and cgroup of each unit but slices. It skips cgroups that a unit has made. */
-function* unitCgroups(parent: string): Generator<[string, string]> {
+export function* unitCgroups(parent: string): Generator<[string, string]> {
   const entries = unlessMissing(() => readdirSync(parent, { withFileTypes: true }), 'ENODEV');
   for (const entry of entries ?? []) {
     if (!entry.isDirectory()) continue;

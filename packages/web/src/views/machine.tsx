@@ -9,6 +9,7 @@ import { ShowMoreList } from '../parts/controls.tsx';
 import { CopyList } from '../parts/copy-row.tsx';
 import { EventList } from '../parts/event-list.tsx';
 import { usePage, usePolledJson } from '../parts/hooks.ts';
+import { OutdatedUnits } from '../parts/outdated-units.tsx';
 import { InProgressCard } from '../parts/step-card.tsx';
 import { ErrorMessage, Text } from '../parts/text.tsx';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
@@ -47,6 +48,7 @@ export function MachineView({ id }: { id: string }) {
         </ShowMoreList>
       </p>
       <Maintenance machine={machine} />
+      <OutdatedUnits machine={id} />
       <div class="columns">
         <div>
           {body && <Resources body={body} />}
