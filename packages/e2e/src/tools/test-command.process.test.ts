@@ -55,6 +55,27 @@ test('each test belongs to a tier, and a path selects from all tiers', () => {
   expect(runTests(['packages/a'])).toMatchObject({ status: 0, total: '31 passed, 0 failed' });
 });
 
+test('the tier may follow a path', () => {
+  write({ 'a.test.ts': passing, 'b.int.test.ts': passing.repeat(2) });
+  expect(runTests(['packages/a', '--lab'])).toMatchObject({
+    status: 0,
+    total: '2 passed, 0 failed',
+  });
+});
+
+test('a pattern that matches no test fails the run', () => {
+  write({ 'a.int.test.ts': passing });
+  const output = expect.stringContaining('no test has run');
+  expect(runTests(['--lab', '-t', 'nomatch'])).toMatchObject({ status: 1, output });
+});
+
+test('a path is refused if all its tests belong to other tiers', () => {
+  write({ 'a.int.test.ts': passing, 'b.int.test.ts': `// suite: nightly\n${passing}` });
+  const file = 'packages/a/src/b.int.test.ts';
+  const output = expect.stringContaining(`${file} has no test of the tier 'lab'`);
+  expect(runTests(['--lab', 'packages/a', `./${file}`])).toMatchObject({ status: 1, output });
+});
+
 test('a misspelt suite is refused, because no tier would run its file', () => {
   write({ 'a.test.ts': passing, 'b.test.ts': `// suite: nighty\n${passing}` });
   const output = expect.stringContaining("b.test.ts has the unknown suite 'nighty'");
