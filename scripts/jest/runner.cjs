@@ -18,7 +18,8 @@ const longestFirst = (list) => list.toSorted((a, b) => b.seconds - a.seconds);
 /**
  * Returns lists of lab files that must run one after the other, the longest list first, so that the
  * lanes end together. The files that share a cluster are one list, and the busy ones `busyLists`.
- * A file's comment `// lab: 90 s` or `// lab: 90 s, busy` says how long it takes.
+ * A file's comment `// lab: 90 s` or `// lab: 90 s, busy` says how long it takes in `npm run test:lab`,
+ * or as a whole if all of it is nightly.
  */
 function chainsOf(tests, busyLists) {
   const files = tests.map((test) => {

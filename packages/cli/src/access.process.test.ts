@@ -137,7 +137,7 @@ test('using a login renews its certificate and its list of servers', async () =>
   expect(await run('--cluster ./files status')).toEqual(failure(2, 'key.pem: it is damaged'));
 });
 
-test('a login with dead addresses gives up, and gets a new one without a token', async () => {
+test('a login with dead addresses gives up, and gets a new one without a token [nightly]', async () => {
   const { url } = cluster.first;
   await run(await invite('admin kim'));
   await run(`${await invite('admin kim', other)} --name other`);

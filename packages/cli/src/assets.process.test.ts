@@ -70,7 +70,7 @@ async function complete(): Promise<void> {
 
 const scripts = (versions: string): string[] => versions.split('').map((v) => `static/${v}.js`);
 
-test('a version gets the assets of three completed ones, which a failed one does not displace', async () => {
+test('a version gets the assets of three completed ones, which a failed one does not displace [nightly]', async () => {
   current().unitFile('units/shop-web@.service', web);
   await deploy('a');
   current().unitFile('units/shop-web@.service', withAssets);
@@ -135,7 +135,7 @@ test('a lost bundle is built again, and a lost earlier version is left out with 
   expect(await files()).toEqual(['b', ...scripts('b')]);
 });
 
-test('the assets are merged again if a revision is completed during the merge', async () => {
+test('the assets are merged again if a revision is completed during the merge [nightly]', async () => {
   await deploy('a');
   const { text: file } = await stored();
   for (const version of 'bcd') await deploy(version);

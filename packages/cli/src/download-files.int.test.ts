@@ -1,4 +1,5 @@
 // needs: curl git
+// suite: nightly
 import { execFileSync, spawn } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { once } from 'node:events';

@@ -1,3 +1,4 @@
+// suite: nightly
 import { m1, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';
 

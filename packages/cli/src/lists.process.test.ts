@@ -1,3 +1,4 @@
+// suite: nightly
 import { fitToScreenHeight } from './output/live-screen.ts';
 import { m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import type { Ended } from './testing/cli-cluster.ts';

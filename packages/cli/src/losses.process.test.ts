@@ -179,7 +179,7 @@ describe('machine forget', () => {
     ]);
   });
 
-  test('reports that the request is stored if the leader does not answer in time', async () => {
+  test('reports that the request is stored if the leader does not answer in time [nightly]', async () => {
     const { status, err } = await musterctl('machine', 'forget', '--yes', m2);
     expect([status, err]).toEqual([
       1,

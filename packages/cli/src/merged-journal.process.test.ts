@@ -1,3 +1,4 @@
+// suite: nightly
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { RequestListener } from 'node:http';

@@ -215,7 +215,7 @@ error: nothing was stored
   });
 });
 
-test('while etcd is silent, lists say how old they are and exit with 3', async () => {
+test('while etcd is silent, lists say how old they are and exit with 3 [nightly]', async () => {
   unitFile('web@.service', simple);
   await musterctl('start', 'web@1');
   const before = await musterctl('list-units');

@@ -1,3 +1,4 @@
+// suite: nightly
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, symlinkSync } from 'node:fs';
 import { createServer } from 'node:net';

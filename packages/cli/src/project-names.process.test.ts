@@ -1,3 +1,4 @@
+// suite: nightly
 import { RoutedCluster } from '../../api/src/testing/routed-cluster.ts';
 import { createKeyBuilder } from '../../registry/src/records/keys.ts';
 import { idOf, MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';

@@ -1,11 +1,13 @@
-// needs: commit:e3ac9b08
-import { execFile, execFileSync } from 'node:child_process';
+// needs: commit:3bfc87dc commit:e3ac9b08
+import { execFile } from 'node:child_process';
 import path from 'node:path';
+import { promisify } from 'node:util';
 import { simple, useCliCluster } from './testing/cli-cluster.ts';
+
+jest.setTimeout(300_000);
 
 const cli = useCliCluster();
 const builder = path.join(__dirname, '../../../scripts/build-release');
-const released = execFileSync(builder, ['e3ac9b08'], { encoding: 'utf8' }).trim();
 
 function statusOf(program: string, line: string): Promise<string> {
   const options = { cwd: cli().dir, env: { MUSTER_ENDPOINT: cli().socket } };
@@ -24,7 +26,11 @@ restart web|restart web@|stop shop|destroy shop|drain none|rollout|rollout shop|
 rollout list|plan --exit-code --project new units|apply units/db.service|apply --dry-run units
 version --timeout 0|version --timeout 999999|version --timeout 1.5s`.split(/[|\n]/);
 
-test('commands exit with the same status as in the last release', async () => {
+test.each([
+  ['0.3.0', '3bfc87dc'],
+  ['0.2.0 [nightly]', 'e3ac9b08'],
+])('commands exit with the same status as in %s', async (_, commit) => {
+  const released = (await promisify(execFile)(builder, [commit])).stdout.trim();
   cli().unitFile('web@.service', simple);
   cli().unitFile('bad.service', '[Service]\nExecStart=/bin/false\n');
   cli().unitFile('units/db.service', simple);
@@ -38,4 +44,4 @@ test('commands exit with the same status as in the last release', async () => {
   }
   expect(now).toEqual(before);
   expect(new Set(now.map((line) => line.at(-1)))).toEqual(new Set('01234'));
-}, 300_000);
+});

@@ -1,4 +1,5 @@
 // needs: sshd
+// suite: nightly
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { m1, simple, useCliCluster } from './testing/cli-cluster.ts';

@@ -76,7 +76,7 @@ test('an environment is synced beside production, although both share the cache'
   expect(revision()).toBe(1);
 });
 
-test('during the hold after a restore it says why it waits, and then applies', async () => {
+test('during the hold after a restore it says why it waits, and then applies [nightly]', async () => {
   await cli.cluster.restore();
   const waiting = 'waiting: the cluster was restored';
   expect(await sync('--timeout', '3', 'repo')).toMatchObject(failure(waiting));
@@ -100,7 +100,7 @@ test('without news nothing is fetched or written', async () => {
   expect(cli.cluster.store.writes).toBe(writes);
 });
 
-test('an undone commit stays undone, also if it was first applied by hand', async () => {
+test('an undone commit stays undone, also if it was first applied by hand [nightly]', async () => {
   await sync('repo');
   commit({ 'units/a.service': service(2) });
   await cli.musterctl('apply', '--yes', '--no-block', 'repo/units');
@@ -115,7 +115,7 @@ test('an undone commit stays undone, also if it was first applied by hand', asyn
 });
 
 // This cluster has no leader, so no unit is created. drift.sim.test.ts has changes of units.
-test('an apply by hand is named, and --reset undoes it once', async () => {
+test('an apply by hand is named, and --reset undoes it once [nightly]', async () => {
   await sync('repo');
   writeFileSync(at('repo/units/a.service'), service(2));
   await cli.musterctl('apply', '--yes', '--no-block', 'repo/units');
@@ -158,7 +158,7 @@ test('--reset leaves an undo alone', async () => {
   expect(revision()).toBe(3);
 });
 
-test('--reset does not bring an undone commit back after a correction by hand', async () => {
+test('--reset does not bring an undone commit back after a correction by hand [nightly]', async () => {
   const applyByHand = async (seconds: number): Promise<void> => {
     writeFileSync(at('repo/units/a.service'), service(seconds));
     await cli.musterctl('apply', '--yes', '--no-block', 'repo/units');

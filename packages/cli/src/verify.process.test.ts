@@ -1,3 +1,4 @@
+// suite: nightly
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { simple, useCliCluster } from './testing/cli-cluster.ts';

@@ -1,3 +1,4 @@
+// suite: nightly
 import { clock, m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
 import { Following } from './testing/following.ts';
 

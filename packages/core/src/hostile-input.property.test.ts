@@ -116,7 +116,7 @@ test.each<[what: string, text: () => string]>([
   ['targets', () => `[Install]\nWantedBy=${filled((i) => `${i}.target `)}\n`],
   ['aliases', () => `[Install]\n${filled((i) => `Alias=${i}.service\n`)}`],
   ['no aliases', () => `[Install]\n${filled((i) => `Alias=${i}%v\nAlso=${i}\n`)}`],
-])('half a megabyte of %s', (_what, text) => {
+])('half a megabyte of %s [nightly]', (_what, text) => {
   const input = text();
   expect(() => interruptAfter(readingLimitMs, () => readAll(input, 'a@b.service'))).not.toThrow();
 });

@@ -1,4 +1,5 @@
 // needs: etcd
+// suite: nightly
 import { mkdtempSync } from 'node:fs';
 import { join } from 'node:path';
 import { startUserManager, noUserManagerReason } from '@muster/systemd/testing';

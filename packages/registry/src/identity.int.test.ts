@@ -52,7 +52,7 @@ function registry(endpoint = etcd.endpoint, clock: Clock = realClock()): Registr
 
 const options = () => ({ ttlSeconds: 8, leaseStore: new MemoryLeaseStore() });
 
-test('a machine with a slow connection is not considered dead by its clone', async () => {
+test('a machine with a slow connection is not considered dead by its clone [nightly]', async () => {
   const slow = registry(proxy.endpoint);
   await slow.presence.register(facts('m'), options());
   // An answer takes 1.8 s. The machine waits for it for at most 2 s.
@@ -84,7 +84,7 @@ test('a machine that was suspended for longer than its lease does no harm when i
   expect((await second.units.machine('m'))?.bootId).toBe('another');
 });
 
-test('a machine that was suspended is registered again if no other one took its place', async () => {
+test('a machine that was suspended is registered again if no other one took its place [nightly]', async () => {
   const clock = stallableClock();
   const first = registry(etcd.endpoint, clock);
   await first.presence.register(facts('m'), { ...options(), ttlSeconds: 4 });

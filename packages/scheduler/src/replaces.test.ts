@@ -409,7 +409,7 @@ test('the same for a unit that conflicts with it', () => {
   expect([a, b]).toEqual([['m1'], ['m2']]);
 });
 
-test('units never start beside those that they replace, all constraints hold, and the cluster settles', () => {
+test('units never start beside those that they replace, all constraints hold, and the cluster settles [nightly]', () => {
   let replaced = 0;
   const property = fc.property(
     fc.array(fc.record({ step, agentsAre: fc.constantFrom('quick', 'slow') }), {

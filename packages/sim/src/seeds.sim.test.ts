@@ -13,9 +13,14 @@ const run = (seed: number) => simulate({ seed, minutes, without: new Set(), prin
 const loseServers = (seed: number) =>
   simulate({ seed, minutes: 3, scenario: 'lost-server', without: new Set(), print: null });
 
-test.each(Array.from({ length: 16 }, (_, i) => i + 1))('seed %i violates nothing', async (seed) => {
-  const { violation, trace } = await run(seed);
-  expect({ violation, trace }).toEqual({ violation: null, trace: [] });
+describe.each([
+  { title: 'the first seeds', seeds: [1, 2, 3] },
+  { title: 'more seeds [nightly]', seeds: Array.from({ length: 13 }, (_, i) => i + 4) },
+])('$title', ({ seeds }) => {
+  test.each(seeds)('seed %i violates nothing', async (seed) => {
+    const { violation, trace } = await run(seed);
+    expect({ violation, trace }).toEqual({ violation: null, trace: [] });
+  });
 });
 
 test('sticky units change their machine by move and by forget, and in no other way [nightly]', async () => {
@@ -131,14 +136,14 @@ test('the same seed gives the same elections [nightly]', async () => {
   expect(await loseServers(1)).toEqual(await loseServers(1));
 });
 
-test('the same seed gives exactly the same trace', async () => {
+test('the same seed gives exactly the same trace [nightly]', async () => {
   const first = await run(7);
   const second = await run(7);
   expect(second).toEqual(first);
   expect((await run(8)).digest).not.toBe(first.digest);
 });
 
-test('the command that is printed for a violation gives the same trace', async () => {
+test('the command that is printed for a violation gives the same trace [nightly]', async () => {
   const program = join(__dirname, '../dist/main.js');
   const args = [program, '--first', '7', '--seeds', '1', '--minutes', String(minutes), '--trace'];
   const { stdout } = await promisify(execFile)(process.execPath, args, { maxBuffer: 1 << 26 });

@@ -191,7 +191,7 @@ test('names, descriptions and log lines stay text', async () => {
   await check('pre');
 });
 
-test('an update at 360 px and in grey: nothing scrolls sideways, and states differ in shape', async () => {
+test('an update at 360 px and in grey: nothing scrolls sideways, and states differ in shape [nightly]', async () => {
   await page.setViewportSize({ width: 360, height: 740 });
   await show(60, 300);
   cluster.stir(60);
@@ -220,7 +220,7 @@ test('an update at 360 px and in grey: nothing scrolls sideways, and states diff
   await sees(page, '.name', /^ams-01$/);
 });
 
-test('unread minutes are hatched, and are read when somebody goes there', async () => {
+test('unread minutes are hatched, and are read when somebody goes there [nightly]', async () => {
   await show(3, 1000);
   await go(page, '#/events');
   await sees(page, '.events', 'instances of');
@@ -238,7 +238,7 @@ test('unread minutes are hatched, and are read when somebody goes there', async 
   await sees(page, '.choices [aria-pressed="true"]', 'users 1,000');
 });
 
-test('a hidden tab closes its streams, and misses nothing', async () => {
+test('a hidden tab closes its streams, and misses nothing [nightly]', async () => {
   const hide = (value: boolean) =>
     page.evaluate((isHidden) => {
       Object.defineProperty(document, 'hidden', { value: isHidden, configurable: true });
@@ -270,7 +270,7 @@ test('a hidden tab closes its streams, and misses nothing', async () => {
   await sees(page, '.events', 'active (running), was failed');
 });
 
-test('without a stream it polls, and without responses it says that the data is out of date', async () => {
+test('without a stream it polls, and without responses it says that the data is out of date [nightly]', async () => {
   await page.clock.install();
   await page.route('**/v1/events?*', (route) =>
     route.fulfill({
@@ -318,7 +318,7 @@ test.each([
 test.each([
   ['an admin', ['Changes', 'Roll back …'], 1],
   ['a reader', [], 0],
-])('a project at 360 px, with what %s may do', async (role, buttons, logs) => {
+])('a project at 360 px, with what %s may do [nightly]', async (role, buttons, logs) => {
   cluster = await MadeUpCluster.open(3, 0);
   await cluster.rollOut('shop', unit);
   const commit = { id: 'abcdef0123', subject: `<b>${'long'.repeat(40)}` };
@@ -347,7 +347,7 @@ test.each([
   await sees(page, '.diff', 'api@1.service - removed new.service + added');
 });
 
-test('through an ssh tunnel, open streams do not hold up the lists', async () => {
+test('through an ssh tunnel, open streams do not hold up the lists [nightly]', async () => {
   const sshd = new TestSshd();
   await sshd.start();
   page.context().on('close', () => sshd.stop());
@@ -372,7 +372,7 @@ test('through an ssh tunnel, open streams do not hold up the lists', async () =>
   );
 });
 
-test('1,000 machines fit the window with few elements, and a change costs few bytes', async () => {
+test('1,000 machines fit the window with few elements, and a change costs few bytes [nightly]', async () => {
   await show(1000, 20_000);
   expect(await takeListBytes(page)).toBeLessThan(1_500_000);
   cluster.fail(unit, 1);

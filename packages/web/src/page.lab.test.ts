@@ -1,4 +1,4 @@
-// lab: 100 s
+// lab: 50 s
 // needs: chromium git
 import type { Browser, Page } from 'playwright-core';
 import { Cluster } from '../../lab/src/cluster.ts';
@@ -89,7 +89,7 @@ describe('a project', () => {
     expect(await page.locator('body img, .rollout').count()).toBe(0);
   });
 
-  test('a failed deploy is rolled back, not in progress, and shows the error', async () => {
+  test('a failed deploy is rolled back, not in progress, and shows the error [nightly]', async () => {
     await deploy('Third', `echo 'FATAL: ${markup}'; sleep 1; exit 1`, 'bb');
     await sees(page, '.lead', 'revision 3: failed · 3 of 3 instances up');
     await sees(page, '.failure-log', `FATAL: ${markup}`);
@@ -110,7 +110,7 @@ describe('a project', () => {
     expect(await page.locator('body img, .under-way').count()).toBe(0);
   });
 
-  test('an undo shows its plan, and happens only when that is confirmed', async () => {
+  test('an undo shows its plan, and happens only when that is confirmed [nightly]', async () => {
     await page.getByText('Open the project').click();
     await row(2).getByText('Roll back').click();
     await sees(page, '.undo', /revision 4, back to revision 1.*Restarted:.*\+ .*v1/);
@@ -133,7 +133,7 @@ describe('a project', () => {
   });
 });
 
-test('after a power cut the machine is named and keeps its place; after its boot all is well', async () => {
+test('after a power cut the machine is named and keeps its place; after its boot all is well [nightly]', async () => {
   const { id, name } = await lab.machine(3);
   await cluster.launch([
     {

@@ -285,7 +285,7 @@ test('the layer for a cluster without root gives the example web server a loopba
   expect(units.find(({ name }) => name === 'web@.service')?.text).toContain('ADDRESS=127.0.0.1');
 });
 
-describe('what is beyond a limit is refused with one sentence', () => {
+describe('what is beyond a limit is refused with one sentence [nightly]', () => {
   const lines = (count: number, line: (i: number) => string): string =>
     Array.from({ length: count }, (_, i) => `${line(i)}\n`).join('');
   const settings = (units: string): Files => ({ ...template, 'a/muster.yaml': `units:\n${units}` });

@@ -178,7 +178,7 @@ test('generated archives are refused, or read as GNU tar reads them', async () =
   expect(accepted).toBeGreaterThan(40);
 }, 120_000);
 
-test('mutated archives are refused, or read as GNU tar reads them', async () => {
+test('mutated archives are refused, or read as GNU tar reads them [nightly]', async () => {
   writeFiles(at('dist'), { a: 'one', 'b/c': 'x'.repeat(600), ['é'.repeat(70)]: 'two', l: '-> a' });
   const fixed = ['--sort=name', '--mtime=@1', '--owner=0', '--group=0', '-b', '1', '-C', 'dist'];
   const originals = [

@@ -92,7 +92,7 @@ function suite(): void {
     });
   }
 
-  test('while another machine has the same id, the API returns 503 with the reason', async () => {
+  test('while another machine has the same id, the API returns 503 with the reason [nightly]', async () => {
     const other = registryOf(machineId);
     const facts = {
       id: machineId,

@@ -1,4 +1,5 @@
 // needs: etcd
+// suite: nightly
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';

@@ -1,4 +1,4 @@
-// lab: 30 s
+// lab: 20 s
 import type { Cluster } from '@muster/lab/cluster';
 import { untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { waitFor } from '@muster/lab/lab';

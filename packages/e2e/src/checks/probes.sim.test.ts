@@ -89,7 +89,7 @@ describe('a check', () => {
   });
 
   test.each([15, 320])(
-    'that flaps each %d s is written at most 40 times in an hour',
+    'that flaps each %d s is written at most 40 times in an hour [nightly]',
     async (seconds) => {
       await cluster.write(web, answering(`flaps-${seconds}`));
       await pass(3_600);
@@ -297,7 +297,7 @@ describe('a crash', () => {
     expect(written.filter(({ crash }) => crash !== undefined)).toEqual([]);
   });
 
-  test('loop stays within the limits for a flapping unit', async () => {
+  test('loop stays within the limits for a flapping unit [nightly]', async () => {
     await cluster.write(web, file(crashesAfter(2.3)));
     await pass(600);
     written = [];

@@ -123,7 +123,7 @@ test('musterd is stopped and started: there are events for both, and a client mi
   await cluster.destroy([unit]);
 });
 
-test('a power cut: there are events for the machine, for the move of its unit, and for its return', async () => {
+test('a power cut: there are events for the machine, for the move of its unit, and for its return [nightly]', async () => {
   const api = await cluster.api();
   for (const machine of [2, 3]) await api.patchMetadata(idOf(machine), { rack: 'r' });
   const unit = 'mover.service';

@@ -56,7 +56,7 @@ test('an old fleetctl submits, starts, stops and destroys a unit', async () => {
   await untilNothingRuns('web.service');
 });
 
-test('an old fleetctl restarts several launched units', async () => {
+test('an old fleetctl restarts several launched units [nightly]', async () => {
   const slowStop = { section: 'Service', name: 'ExecStop', value: '/bin/sleep 2' };
   const slow = service('/bin/sleep infinity', slowStop);
   const files = { 'quick.service': sleeper, 'more.service': sleeper, 'slow.service': slow };

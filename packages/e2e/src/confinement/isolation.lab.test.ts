@@ -1,4 +1,4 @@
-// lab: 90 s
+// lab: 40 s
 // needs: nft root:trixie packaged-etcd
 import { execSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -114,7 +114,7 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     );
   });
 
-  test('a machine that joins is covered, and gets no isolated unit while it lacks nft', async () => {
+  test('a machine that joins is covered, and gets no isolated unit while it lacks nft [nightly]', async () => {
     await lab.sh(2, `mv /usr/sbin/nft /usr/sbin/nft.away; ${joinCommand}`);
     await expectVerdicts('my-shop-web', { [`tcp/${second}/${unowned}`]: 'refused' });
     await admin("limits set my-shop --machines ''");
@@ -125,7 +125,7 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     await lab.sh(2, 'mv /usr/sbin/nft.away /usr/sbin/nft');
   });
 
-  test("a worker isolates its units, and the server's metrics count refusals", async () => {
+  test("a worker isolates its units, and the server's metrics count refusals [nightly]", async () => {
     await untilText(() => tables(2), 'muster muster-owned other');
     await admin(`limits set edge ${quota.replace('server', 'worker')} --connect ${granted}`);
     await admin('apply --yes --project edge /root/edge');

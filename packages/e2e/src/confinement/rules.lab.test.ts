@@ -1,5 +1,4 @@
 // needs: root:trixie
-// suite: nightly
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseUnitName } from '@muster/core';
@@ -105,7 +104,7 @@ WorkingDirectory=%S/%N\nExecStart=sh -ec 'cp /bin/ls .; ./ls /var/lib >seen'`;
     );
   });
 
-  test('the comparison notices lines that are planted behind the rules', async () => {
+  test('the comparison notices lines that are planted behind the rules [nightly]', async () => {
     const lines = String.raw`ExecStop=true ; "\x2btrue"|ExecStop=!true|User=root|SystemCallFilter=
       BindPaths=/srv|LoadCredential=my-shop-a:other|EnvironmentFile=/a|CacheDirectory=a|MemoryMax=infinity`.split(
       /\||\n +/,
@@ -121,7 +120,7 @@ WorkingDirectory=%S/%N\nExecStart=sh -ec 'cp /bin/ls .; ./ls /var/lib >seen'`;
   });
 
   test.each(Array.from({ length: rounds }, (_, i) => seed + i))(
-    'fuzzed units that pass get no more than a plain one, with seed %i',
+    'fuzzed units that pass get no more than a plain one, with seed %i [nightly]',
     async (each) => {
       const random = new Random(each);
       const units = new Map<string, string>();

@@ -1,4 +1,4 @@
-// lab: 190 s
+// lab: 30 s
 // needs: caddy root:podman
 import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';

@@ -1,4 +1,4 @@
-// lab: 150 s
+// lab: 60 s
 // needs: root:trixie
 import { Cluster } from '@muster/lab/cluster';
 import { Lab, labSystems, untilText } from '@muster/lab/lab';

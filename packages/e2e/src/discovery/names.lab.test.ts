@@ -1,4 +1,4 @@
-// lab: 200 s, busy
+// lab: 50 s, busy
 // needs: caddy nginx
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { interruptWrites } from '@muster/lab/fixtures/interrupted-writes';

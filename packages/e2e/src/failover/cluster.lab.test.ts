@@ -1,4 +1,4 @@
-// lab: 120 s
+// lab: 60 s
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
@@ -229,7 +229,7 @@ test('a machine that is cut off keeps its unit, and when it is back only one cop
   await cluster.destroy(['torn.service'], via);
 });
 
-test('a wiped store stops nothing', async () => {
+test('a wiped store stops nothing [nightly]', async () => {
   await cluster.launch([sleeper('precious.service')]);
   const before = await cluster.running(['precious.service']);
   await cluster.wipeStore();

@@ -1,6 +1,5 @@
-// lab: 140 s
+// lab: 40 s
 // needs: root:trixie
-// suite: nightly
 import { readFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { Cluster } from '@muster/lab/cluster';
@@ -132,7 +131,7 @@ describe.each(labSystems)('on %s', (system) => {
     await cluster.destroy(units);
   });
 
-  test('a job with Once=yes is not repeated by a reboot, or by a service that requires it', async () => {
+  test('a job with Once=yes is not repeated by a reboot, or by a service that requires it [nightly]', async () => {
     const job = (last: string) => ({
       name: 'job.service',
       replace: true,
@@ -197,7 +196,7 @@ describe.each(labSystems)('on %s', (system) => {
 
   const reboots = system === 'host' ? ['reboot'] : ['reboot', 'soft-reboot'];
   test.each(reboots)(
-    'after a %s the units that are still assigned to the machine are started once',
+    'after a %s the units that are still assigned to the machine are started once [nightly]',
     async (how) => {
       const id = await pin(2);
       const before = (await (await cluster.api(1)).machines()).find((machine) => machine.id === id);
@@ -226,7 +225,7 @@ describe.each(labSystems)('on %s', (system) => {
     },
   );
 
-  test('after a cancelled shutdown, musterd starts the units again that had been stopped', async () => {
+  test('after a cancelled shutdown, musterd starts the units again that had been stopped [nightly]', async () => {
     const { id } = cluster.at(2);
     const slow = "ExecStop=/bin/sh -c 'until test -e /run/go-on; do sleep 0.1; done'\n[X-Fleet]";
     const { name, file } = service('slow.service', `MachineID=${id}`);

@@ -1,4 +1,4 @@
-// lab: 140 s
+// lab: 40 s
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '@muster/lab/cluster';
 import { askExampleWeb, putExampleWeb } from '@muster/lab/fixtures/example-web';
@@ -97,7 +97,7 @@ test('a unit sees earlier assets, and the undo of a version that never ran resta
   expect(await seenBySite()).toEqual(before);
 });
 
-test('--atomic takes the web server back when the worker fails, unless it has Rollback=no', async () => {
+test('--atomic takes the web server back when the worker fails, unless it has Rollback=no [nightly]', async () => {
   expect(await applySite('d', 'exit 1')).toMatchObject({
     status: 1,
     stderr: expect.stringMatching(/revision 5 of site has failed: worker.*revision 4 are back/),

@@ -495,7 +495,7 @@ test('a flapping unit causes a limited rate of writes', async () => {
   expect(cluster.store.revision - before).toBeLessThanOrEqual(14);
 });
 
-test('a unit that keeps crashing is reported as flapping, and then causes few writes', async () => {
+test('a unit that keeps crashing is reported as flapping, and then causes few writes [nightly]', async () => {
   await begin(1);
   const restarts = 'Restart=always\nRestartSec=0.1\nStartLimitIntervalSec=0\n';
   await cluster.write('a.service', `${sleeper}${restarts}`);
@@ -597,7 +597,7 @@ test('a unit that fails on one machine is moved to another one, and runs only th
   expect(detail?.failures).toMatchObject({ attempts: 1, machines: ['m1'] });
 });
 
-test('a unit that fails on all machines is retried on the first one, up to its limit', async () => {
+test('a unit that fails on all machines is retried on the first one, up to its limit [nightly]', async () => {
   await begin(1);
   await cluster.write(
     'a.service',

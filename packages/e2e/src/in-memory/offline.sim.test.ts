@@ -249,7 +249,7 @@ test('time in which the machine was suspended does not count as an outage', asyn
   expect(await cluster.machine(1).up()).toEqual(['a.service']);
 });
 
-test('the cache of assignments is written only when they change', async () => {
+test('the cache of assignments is written only when they change [nightly]', async () => {
   await begin(1);
   const { cachedAssignments: disk } = cluster.machine(1);
   for (const unit of ['a', 'b', 'c', 'd']) await cluster.write(`${unit}.service`, sleeper);

@@ -152,7 +152,7 @@ async function expectComplete(slots: number): Promise<void> {
   expect(wrong).toEqual([]);
 }
 
-test('200 machines boot once each, the first alone, with fewer than 20 writes for each', async () => {
+test('200 machines boot once each, the first alone, with fewer than 20 writes for each [nightly]', async () => {
   await cluster.begin(200, { slots: 10, zone: 'az' });
   const { writes } = cluster.store;
   await cluster.run(2 * minuteMs);

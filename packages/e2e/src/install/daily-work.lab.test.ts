@@ -1,4 +1,4 @@
-// lab: 90 s
+// lab: 60 s
 // needs: restic root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { execFileSync } from 'node:child_process';

@@ -1,4 +1,4 @@
-// lab: 240 s, busy
+// lab: 100 s, busy
 // needs: root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '@muster/lab/cluster';
@@ -88,7 +88,7 @@ test("etcd's leader hangs and continues, and the others are unharmed [nightly]",
   expect(brokenPromises(found)).toEqual([]);
 });
 
-test('a lost majority and its return are sent to the webhook, and a login still reads journals', async () => {
+test('a lost majority and its return are sent to the webhook, and a login still reads journals [nightly]', async () => {
   const [first, last] = await Promise.all([lab.machine(1), lab.machine(worker)]);
   const asKim = (command: string): Promise<string> =>
     lab.sh(worker, `HOME=/root/kim ${command} 2>&1; true`);

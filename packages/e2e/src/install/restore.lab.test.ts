@@ -1,4 +1,4 @@
-// lab: 330 s, busy
+// lab: 150 s, busy
 // needs: etcdctl root:bare-trixie deb
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Lab, untilText } from '@muster/lab/lab';
@@ -115,7 +115,7 @@ test('after accept, units get their files from the backup, and no process is los
   await follow('Units are kept after a restore');
 });
 
-test('the former servers boot, neither lead nor start a unit, and come back by join', async () => {
+test('the former servers boot, neither lead nor start a unit, and come back by join [nightly]', async () => {
   await Promise.all([lab.boot(m1), lab.boot(m2)]);
   const join = `musterctl join ${machines.at(spare).address}`;
   for (const machine of [m1, m2]) {
@@ -132,14 +132,14 @@ test('the former servers boot, neither lead nor start a unit, and come back by j
   await untilText(() => lab.sh(m1, 'musterctl servers'), /3 servers vote, 3 answer/);
 });
 
-test('a lost server is replaced, here by one that still has data from before the restore', async () => {
+test('a lost server is replaced, here by one that still has data from before the restore [nightly]', async () => {
   await Promise.all([lab.kill(m2), lab.boot(m3)]);
   const present = 'musterctl list-machines --state present --no-legend | wc -l';
   await untilText(() => lab.sh(m1, present), '3');
   await follow('Replace a lost server or worker', { m3: m2, new: m3 });
 });
 
-test('a server with damaged data gets a new copy, and the quota of the others', async () => {
+test('a server with damaged data gets a new copy, and the quota of the others [nightly]', async () => {
   const [etcdEnv, quota] = ['/var/lib/muster/etcd/etcd.env', `ETCD_QUOTA_BACKEND_BYTES=${2 ** 33}`];
   await lab.sh(m1, `echo ${quota} >>${etcdEnv}; systemctl restart muster-etcd`);
   await untilText(() => lab.sh(spare, 'musterctl servers'), /\/8G/);
@@ -153,7 +153,7 @@ test('a server with damaged data gets a new copy, and the quota of the others', 
   expect(await lab.sh(m3, `grep QUOTA ${etcdEnv}`)).toBe(quota);
 });
 
-test('a server without a majority recovers, also after the command was killed', async () => {
+test('a server without a majority recovers, also after the command was killed [nightly]', async () => {
   await machines.writeUnit(m1, 'last', 'worker');
   await lab.sh(m1, 'cd /root; musterctl submit last');
   await Promise.all([lab.kill(m3), lab.kill(spare)]);
@@ -166,7 +166,7 @@ test('a server without a majority recovers, also after the command was killed', 
   await expectSiteWithHigherEpoch(m1);
 });
 
-test('the recovered server gets another address, and the worker follows', async () => {
+test('the recovered server gets another address, and the worker follows [nightly]', async () => {
   const address = machines.at(m1).address.replace(/\d+$/, '77');
   await lab.changeAddress(m1, address);
   manual.words.set('10.0.0.77', address);
@@ -174,7 +174,7 @@ test('the recovered server gets another address, and the worker follows', async 
   await untilText(() => lab.sh(w1, 'musterctl servers'), new RegExp(`${address} +yes +3`));
 });
 
-test('all commands of the manual have run', async () => {
+test('all commands of the manual have run [nightly]', async () => {
   expect(manual.left).toEqual([]);
   expect(await pidsOnWorker()).toBe(pids);
 });

@@ -1,4 +1,4 @@
-// lab: 80 s
+// lab: 30 s
 // needs: rsync
 import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
@@ -199,7 +199,7 @@ test('a change that keeps the size and time of a file is copied too, also after 
   expect(await lab.sh(pin, `cat ${data}/file`)).toBe('other');
 });
 
-test('holes are not sent, a hard link may be replaced, and the logs that stay are named', async () => {
+test('holes are not sent, a hard link may be replaced, and the logs that stay are named [nightly]', async () => {
   await lab.sh(pin, `cd ${data}; truncate -s 100M image; echo old >a; ln a b`);
   await lab.sh(pin, `echo 'cd ${data}; rm b; echo newer >b' >/srv/on-stop`);
   const counter = `awk '$1 == "eth0:" { print $2 }' /proc/net/dev`;

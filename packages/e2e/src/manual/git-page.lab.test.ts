@@ -1,4 +1,5 @@
 // needs: git
+// suite: nightly
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { Cluster } from '@muster/lab/cluster';

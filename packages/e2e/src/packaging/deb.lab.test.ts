@@ -1,4 +1,4 @@
-// lab: 100 s
+// lab: 60 s
 // needs: root:trixie deb
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -135,14 +135,14 @@ describe.each(systems)('the .deb on %s', (system) => {
     expect(await succeeds('nogroup', 'list-units')).toBe(false);
   });
 
-  test('it warns of files that hide its own', async () => {
+  test('it warns of files that hide its own [nightly]', async () => {
     const old = ['/usr/local/bin/musterctl', '/etc/systemd/system/musterd.service'];
     const said = await lab.sh(2, `touch ${old.join(' ')} && ${install('current')}`);
     await lab.sh(2, `rm ${old.join(' ')} && systemctl daemon-reload`);
     for (const file of old) expect(said).toContain(`warning: ${file} hides`);
   });
 
-  test('a server of several machines can be removed only after it has left', async () => {
+  test('a server of several machines can be removed only after it has left [nightly]', async () => {
     await lab.sh(2, join);
     await lab.eventually('test $(musterctl list-machines --no-legend | wc -l) = 2');
     await expect(lab.sh(2, `${apt} purge muster`)).rejects.toThrow("Run 'musterctl leave'");

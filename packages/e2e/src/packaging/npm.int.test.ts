@@ -20,7 +20,7 @@ const installed = () =>
   );
 const complete = `musterctl version ${version}\nmusterd ${version}\nCHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md dist docs package.json packages packaging units`;
 
-test('the .tgz gives both programs and the manual, without dependencies', async () => {
+test('the .tgz gives both programs and the manual, without dependencies [nightly]', async () => {
   await sh(`scripts/package tgz --out ${scratch}`);
   await install('npm --offline', './*.tgz');
   expect(await installed()).toBe(complete);

@@ -27,7 +27,7 @@ test('a login needs TLS, and the superuser needs the certificate', async () => {
   expect(said).toMatch(/^shop$.*no encryption.*requires a valid client certificate/ms);
 });
 
-test('the primary hands over before it stops, and no confirmed write is lost', async () => {
+test('the primary hands over before it stops, and no confirmed write is lost [nightly]', async () => {
   const old = await pg.primary();
   const unit = await pg.instanceOn(old, 'pg-db@');
   await pg.sh(`musterctl restart ${unit}`);

@@ -1,4 +1,4 @@
-// lab: 370 s, busy
+// lab: 50 s, busy
 // needs: etcdctl git
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

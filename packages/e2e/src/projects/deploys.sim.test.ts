@@ -124,7 +124,7 @@ describe.each([
   test.each([
     { who: 'writer', kinds: ['address', 'assignment', 'change', 'state', 'unit'] },
     { who: 'leader', kinds: ['state'] },
-  ])('has the same end if the $who is killed after any write', async ({ who, kinds }) => {
+  ])('has the same end if the $who is killed after any write [nightly]', async ({ who, kinds }) => {
     const seen = new Set<string | null>();
     for (let number = 1; !seen.has(null); number += 1) {
       await withCluster(async (cluster) => {

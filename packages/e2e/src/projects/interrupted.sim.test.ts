@@ -1,3 +1,4 @@
+// suite: nightly
 import { programIn, ProjectCluster, service } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

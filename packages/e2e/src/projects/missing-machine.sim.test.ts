@@ -1,3 +1,4 @@
+// suite: nightly
 import { ProjectCluster, template } from './project-cluster.ts';
 
 let cluster: ProjectCluster;

@@ -1,3 +1,4 @@
+// suite: nightly
 import fc from 'fast-check';
 import type { DesiredState } from '@muster/core';
 import { fileOf, programIn, ProjectCluster, service, template } from './project-cluster.ts';

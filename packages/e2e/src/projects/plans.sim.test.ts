@@ -90,7 +90,7 @@ function unitsOf(project: Record<string, RandomUnit>, options: readonly string[]
   });
 }
 
-test('a rollout that is completed has used the machines that its plan named', async () => {
+test('a rollout that is completed has used the machines that its plan named [nightly]', async () => {
   let completed = 0;
   const property = fc.asyncProperty(randomHistory, ({ size, options, revisions }) =>
     withCluster(size, async (cluster) => {

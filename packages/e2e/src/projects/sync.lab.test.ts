@@ -1,4 +1,4 @@
-// lab: 120 s
+// lab: 30 s
 // needs: git sshd
 import { putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { SyncedCluster } from '@muster/lab/fixtures/synced-cluster';

@@ -36,7 +36,7 @@ beforeAll(async () => {
 });
 afterAll(() => lab.down());
 
-test('an apply without an address fails, and says what to write', async () => {
+test('an apply without an address fails, and says what to write [nightly]', async () => {
   expect(await apply('')).toMatchObject({
     status: 1,
     stdout: expect.stringContaining("ADDRESS='' is no IPv4 address"),
@@ -55,9 +55,12 @@ test.each([
   expect(stdout).toContain(`${cluster.at(1).address}/24`);
 });
 
-test('status reports several holders, and nothing restarts', async () => {
+test('after an apply, one machine has the address', async () => {
   expect(await apply(address)).toMatchObject({ status: 0 });
   await untilText(holders, /^\d$/);
+});
+
+test('status reports several holders, and nothing restarts [nightly]', async () => {
   const onBoth = (script: string) => Promise.all([1, 2].map((i) => lab.sh(i, script)));
   const status = () => lab.sh(1, 'musterctl status --exit-code 2>&1; echo "status $?"');
   const processes = 'systemctl show -P MainPID floating-ip proxy';

@@ -1,4 +1,4 @@
-// lab: 160 s
+// lab: 120 s
 // needs: root:trixie deb
 import { Cluster } from '@muster/lab/cluster';
 import { monotonicMs } from '@muster/lab/fixtures/name-clients';
@@ -83,7 +83,7 @@ test('no key of a route is in a list, a log or an event, or on a worker without 
   }
 });
 
-test('requests wait while the only instance restarts on its machine, and is rolled back', async () => {
+test('requests wait while the only instance restarts on its machine, and is rolled back [nightly]', async () => {
   const { options, cluster } = shop;
   shop.options = `${options}\nMachineID=${cluster.at(await shop.machineOfFirst()).id}`;
   expectNoFailure(await shop.deploy());

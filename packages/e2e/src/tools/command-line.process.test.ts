@@ -1,4 +1,5 @@
 // needs: compiled
+// suite: nightly
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 

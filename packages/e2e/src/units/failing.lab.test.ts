@@ -1,5 +1,4 @@
-// lab: 80 s
-// suite: nightly
+// lab: 20 s
 import { sleeper } from '@muster/lab/cluster';
 import type { Cluster } from '@muster/lab/cluster';
 import { waitFor } from '@muster/lab/lab';
@@ -61,7 +60,7 @@ test('a unit moves to the only machine with its program, and shows the reason', 
   await cluster.destroy(['picky.service', 'x.service', 'y.service']);
 });
 
-test('a start limit, a missing program and a crash are reported differently', async () => {
+test('a start limit, a missing program and a crash are reported differently [nightly]', async () => {
   const restarts = 'Restart=on-failure\nRestartSec=100ms\n';
   await submit('limit.service', `[Service]\nExecStart=/bin/false\n${restarts}`);
   await submit('missing.service', '[Service]\nExecStart=/nonexistent/program\n');
@@ -76,7 +75,7 @@ test('a start limit, a missing program and a crash are reported differently', as
   await cluster.destroy(['limit.service', 'missing.service', 'crash.service']);
 });
 
-test('a unit that keeps crashing is shown as flapping, and causes few writes to etcd', async () => {
+test('a unit that keeps crashing is shown as flapping, and causes few writes to etcd [nightly]', async () => {
   const name = 'flaps.service';
   await submit(
     name,

@@ -1,4 +1,4 @@
-// lab: 70 s
+// lab: 30 s
 // needs: tmux postgresql
 import { hash } from 'node:crypto';
 import { Cluster } from '@muster/lab/cluster';
@@ -136,7 +136,7 @@ test.each([
   await cluster.settled();
 });
 
-test('the musterd after a crash stops a run and a terminal, but not a run with --nohup', async () => {
+test('the musterd after a crash stops a run and a terminal, but not a run with --nohup [nightly]', async () => {
   const attached = run(`job -- ${waiting('attached')}`);
   const nohup = run(`--nohup job -- ${waiting('nohup')}`);
   const half = lab.try(
@@ -161,7 +161,7 @@ test('the musterd after a crash stops a run and a terminal, but not a run with -
   await cluster.settled();
 });
 
-test('a run outlasts its unit with its files, credential and lease, until it is stopped', async () => {
+test('a run outlasts its unit with its files, credential and lease, until it is stopped [nightly]', async () => {
   await lab.sh(1, 'musterctl load /srv/gone.service');
   const ended = run(`gone -- ${waiting('gone')}`);
   await until('cat /srv/gone', 'start');
@@ -179,7 +179,7 @@ test('a run outlasts its unit with its files, credential and lease, until it is 
   await until('find /run/credstore -name key', '');
 });
 
-test('neither a job nor a command is repeated by an apply or after a power cut', async () => {
+test('neither a job nor a command is repeated by an apply or after a power cut [nightly]', async () => {
   expect(await run('job')).toMatchObject({ status: 0, stdout: 'done\n' });
   const lost = run(`--nohup job -- ${waiting('lost')}`);
   await until('cat /srv/lost', 'start');

@@ -1,4 +1,4 @@
-// lab: 40 s
+// lab: 30 s
 import { Cluster } from '@muster/lab/cluster';
 import { untilText } from '@muster/lab/lab';
 
@@ -85,7 +85,7 @@ test('a timer that is drained before, at or after its time, and moved back, trig
   await untilText(() => musterctl('status || true'), /The last run of d-0.service has failed/);
 });
 
-test('a timer whose machine dies before or after its time triggers once', async () => {
+test('a timer whose machine dies before or after its time triggers once [nightly]', async () => {
   await launch({
     'k-dies': [-1, 'sleep infinity'],
     'k-done': [-1],
@@ -111,7 +111,7 @@ test('a timer whose machine dies before or after its time triggers once', async 
   await untilText(() => musterctl('status || true'), /k-dies.service has an unknown result/);
 });
 
-test('a good run by hand ends the problem', async () => {
+test('a good run by hand ends the problem [nightly]', async () => {
   await cluster.lab.sh(1, 'touch /run/mended');
   await cluster.lab.sh(
     1,
@@ -121,7 +121,7 @@ test('a good run by hand ends the problem', async () => {
   await untilText(() => musterctl('status | grep -c d-0.service || true'), '0');
 });
 
-test('the record of a timer ends with the unit', async () => {
+test('the record of a timer ends with the unit [nightly]', async () => {
   const isStored = async () => String((await cluster.keys()).has('/muster/timer/d-0.timer'));
   expect(await isStored()).toBe('true');
   await cluster.destroy(['d-0.timer']);

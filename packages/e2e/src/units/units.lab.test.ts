@@ -156,7 +156,7 @@ test('systemd can start instances of a loaded template', async () => {
   }
 });
 
-test('a musterd that hangs is restarted by the watchdog of systemd, and its units keep running', async () => {
+test('a musterd that hangs is restarted by the watchdog of systemd, and its units keep running [nightly]', async () => {
   await cluster.launch([sleeper('calm.service', `MachineID=${idOf(2)}`)]);
   const calm = await mainPid(2, 'calm.service');
   const dropIn = '/run/systemd/system/musterd.service.d';

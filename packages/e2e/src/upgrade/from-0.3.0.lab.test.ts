@@ -1,4 +1,4 @@
-// lab: 230 s, busy
+// lab: 280 s, busy
 // needs: curl deb root:trixie release:3bfc87dc
 import { testUpgradeFrom } from './upgrade-tests.ts';
 

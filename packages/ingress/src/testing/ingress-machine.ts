@@ -30,7 +30,7 @@ export function haproxies(): { system: string; command: string }[] {
   const libraries = `${root}/usr/lib/${machine()}-linux-gnu`;
   // For a reload, the master executes its argv[0].
   const loader = `${libraries}/ld-linux-*.so.? --argv0 "$0" --library-path ${libraries}`;
-  return [own, { system: 'Debian 13', command: `${loader} ${root}/usr/sbin/haproxy` }];
+  return [own, { system: 'Debian 13 [nightly]', command: `${loader} ${root}/usr/sbin/haproxy` }];
 }
 
 class CountingHaproxy extends LocalHaproxy {

@@ -93,7 +93,7 @@ test('a leader that is cut off knows it before another one leads', async () => {
   expect(endedAt).toBeLessThan(wonAt);
 }, 30_000);
 
-test('five campaigns through a flapping connection never lead together', async () => {
+test('five campaigns through a flapping connection never lead together [nightly]', async () => {
   const control = new AbortController();
   const leaders = new Map<string, number>();
   let most = 0;

@@ -170,7 +170,7 @@ test('every event arrives in order, although the connection is cut many times', 
   await assertComplete();
 });
 
-test('no event is lost if the connection is cut while the watch catches up', async () => {
+test('no event is lost if the connection is cut while the watch catches up [nightly]', async () => {
   proxy.block(true);
   const value = 'y'.repeat(200);
   const put = async (i: number): Promise<void> => {
@@ -241,7 +241,7 @@ test('the content stays while etcd is down, and the watch resumes after its rest
   await assertComplete();
 });
 
-test('an etcd that hangs is detected, and events arrive again when it continues', async () => {
+test('an etcd that hangs is detected, and events arrive again when it continues [nightly]', async () => {
   await putMany(0, 10);
   await until('10 keys', () => watched.content.size === 11);
   etcd.signal('SIGSTOP');

@@ -1,3 +1,4 @@
+// suite: nightly
 import fc from 'fast-check';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 

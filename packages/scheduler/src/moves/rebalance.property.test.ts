@@ -230,7 +230,7 @@ function applyEvent(
   }
 }
 
-test('running units keep running during a rebalance, and none runs twice that must not', () => {
+test('running units keep running during a rebalance, and none runs twice that must not [nightly]', () => {
   let moved = 0;
   let failed = 0;
   fc.assert(

@@ -303,7 +303,7 @@ class Trial {
   }
 }
 
-test('a unit never moves too early or too often', () => {
+test('a unit never moves too early or too often [nightly]', () => {
   let moves = 0;
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {

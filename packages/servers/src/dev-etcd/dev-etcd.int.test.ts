@@ -119,7 +119,7 @@ test('etcd ends with a musterd that is killed', async () => {
   await until('the orphaned etcd has ended', async () => !(await isProcessRunning(etcd)));
 });
 
-test('an orphaned etcd is stopped first', async () => {
+test('an orphaned etcd is stopped first [nightly]', async () => {
   await mkdir(join(directory, 'etcd'));
   // Plays an etcd that ignores SIGTERM. Only its pid, start time and directory matter.
   const script = 'trap "" TERM; echo deaf; while :; do sleep 0.1; done';

@@ -99,7 +99,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-test('certificates that were renewed while the clock was ahead work when it is right', async () => {
+test('certificates that were renewed while the clock was ahead work when it is right [nightly]', async () => {
   const before = expiry();
   await (await startMusterd(200 * dayMs)).says(isRenewal);
   expect(expiry()).toBeGreaterThan(before + 199 * dayMs);

@@ -1,3 +1,4 @@
+// suite: nightly
 import { applyProject } from '@muster/api';
 import { previewRestoreAcceptance } from '@muster/core/recovery';
 import type { ProjectApplyRequest } from '@muster/protocol';
