@@ -86,6 +86,7 @@ test('an interrupted --atomic leaves the undo to the leader', async () => {
   expect(await apply.interrupt()).toBe(130);
   expect(apply.out).toContain('the rollout goes on; --atomic stays in effect');
   expect(await data('rollout shop')).toMatchObject({ number: 2, isAtomic: true });
+  expect(await run('rollout shop')).toMatchObject({ out: expect.stringContaining('Atomic: ') });
 });
 
 test('an apply that is superseded names the other revision', async () => {

@@ -188,8 +188,9 @@ export async function followRollout(
     throw new InterruptedError(`interrupted; the rollout goes on${note}`);
   if (end.result !== 'done') {
     const text = failureText(apply, number, end) + (end.result === 'timed-out' ? note : '');
+    const stays = rollout?.isAtomic === true ? note : '';
     if (isToUndo)
-      terminal.printError(`Revision ${number} is not undone, because no unit has failed.`);
+      terminal.printError(`Revision ${number} is not undone, because no unit has failed${stays}.`);
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   }
   progress?.showDestroyed();

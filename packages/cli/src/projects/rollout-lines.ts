@@ -98,12 +98,13 @@ export function rolloutLines(
 /** Formats the revision of a project, who applied it, and how far its rollout is. */
 export function rolloutSummaryLines(rollout: RolloutBody, now: number): string[] {
   const { by, at } = rollout.origin;
-  const { undoes, notUndone } = rollout;
+  const { undoes, notUndone, isAtomic } = rollout;
   const clean = (text: string): string => labelAndEscape(text, machineLabeler([], false));
   return [
     revisionHeading(rollout),
     `  Applied: by ${escapeControls(by)}${at === undefined ? '' : `, ${ageText(at, now)} ago`}`,
     `  State: ${stateText(rollout)}`,
+    ...(isAtomic === true ? ['  Atomic: the leader undoes it if a unit fails'] : []),
     ...(undoes
       ? [clean(`  Undoes: revision ${undoes.number}, which has failed: ${undoes.why}`)]
       : []),

@@ -103,6 +103,19 @@ test.each(['stored', 'stuck'])(
   },
 );
 
+test('the undo waits for a migration that is still running', async () => {
+  await start();
+  const units = shop('v2', bad).map((unit) => ({
+    ...unit,
+    file: (unit.file ?? '').replace('sleep 1', 'sleep 90').replace('After=migrate.service', ''),
+  }));
+  await cluster.begin({ units, atomic: true });
+  expect(await aMinuteLater()).toMatchObject({ number: 2, state: 'rolling' });
+  expect(await aMinuteLater()).toMatchObject(undone);
+  const { runs = [] } = (await cluster.snapshot()).runs.get('migrate.service') ?? {};
+  expect(runs.map(({ outcome }) => outcome)).toEqual(['succeeded', 'succeeded']);
+});
+
 test('a failed migration is undone too', async () => {
   await start();
   const units = shop('v2').map((unit) => ({
