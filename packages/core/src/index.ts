@@ -454,6 +454,7 @@ export {
   fileDuringHaltedChange,
   blockingFailure,
   isInUnfinishedChange,
+  isMarkedForRollback,
   lastHealthyVersion,
   instancesUnblockedByStop,
 } from './status/failed-change.ts';
@@ -487,6 +488,7 @@ export {
   makeInstanceCounter,
   splitHandoverStep,
   handoversOf,
+  handoverWorkload,
   handoverStepBudget,
 } from './projects/handovers.ts';
 export {

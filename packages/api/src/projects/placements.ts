@@ -1,5 +1,6 @@
-import { groupByReason, unitFactsIn, summarizeRefusals } from '@muster/core';
+import { groupBy, groupByReason, isServing, unitFactsIn, summarizeRefusals } from '@muster/core';
 import type {
+  ClusterSnapshot,
   PlacementExplainer,
   UnitExplanation,
   Handover,
@@ -132,6 +133,7 @@ function unitsInTheWay(
   const most = pending([]);
   const least = most.length === 0 ? [] : pending(first);
   if (least.length >= most.length) return nothing;
+  first = costliestFirst(snapshot, first);
   // Shrink the set: try to keep half of the candidates at once, then a quarter, and so on.
   let previews = Math.max(4, maxPlannedUnits / (snapshot.units.size + all.due.length));
   for (let size = first.length; size > 1;) {
@@ -147,6 +149,19 @@ function unitsInTheWay(
   );
   const needRoom = new Set(handovers.flatMap(({ steps }) => steps.flatMap(({ starts }) => starts)));
   return { first: new Set(first), needRoom: [...needRoom], handovers };
+}
+
+/**
+ * Sorts old units so that those are spared whose end would cost most: units that serve, and among
+ * them those that share a machine, since a new unit may conflict with all of them.
+ */
+function costliestFirst({ states }: ClusterSnapshot, names: readonly string[]): string[] {
+  const machineOf = (name: string): string | undefined =>
+    [...(states.get(name)?.values() ?? [])].find(isServing)?.machine;
+  const sharing = [...groupBy(names, machineOf)];
+  const costOf = ([machine, units]: (typeof sharing)[number]): number =>
+    machine === undefined ? 0 : units.length;
+  return sharing.sort((a, b) => costOf(b) - costOf(a)).flatMap(([, units]) => units);
 }
 
 function placesOf({ unit, machines }: UnitExplanation): PlannedUnitOnMachine[] {

@@ -48,9 +48,11 @@ export function planUnitReplacements(
     ends.delete('');
     const starts = gained.map(({ unit }) => unit).filter(isIn);
     const places = local.filter(({ unit }) => isIn(unit));
+    const makesRoom = (step: HandoverStep): boolean =>
+      placesWithout([...(unplaced ?? []), ...step.ends]).length > before.length;
     // Fall back to steps without machines, as for global units or if room is made by moving others.
     const steps =
-      (places.length === starts.length ? stepsByMachine(ends, places) : null) ??
+      (places.length === starts.length ? stepsByMachine(ends, places, makesRoom) : null) ??
       splitHandoverStep({ ends: [...ends.values()].flat(), starts });
     return { steps: unplaced === undefined ? steps : [{ ends: unplaced, starts: [] }, ...steps] };
   });
@@ -79,13 +81,17 @@ function holdersOf(snapshot: ClusterSnapshot, name: string): string[] {
 function stepsByMachine(
   endsOn: ReadonlyMap<string, readonly string[]>,
   places: readonly PlannedUnitOnMachine[],
+  makesRoom: (step: HandoverStep) => boolean,
 ): HandoverStep[] | null {
   const placesOn = [...groupBy(places, ({ machine }) => machine)];
   if (placesOn.length !== endsOn.size || placesOn.some(([id]) => !endsOn.has(id))) return null;
-  return placesOn
-    .flatMap(([machine, there]) => {
-      const starts = there.map(({ unit }) => unit);
-      return splitHandoverStep({ machine, ends: endsOn.get(machine) ?? [], starts });
-    })
-    .sort(({ starts: [a = ''] }, { starts: [b = ''] }) => Number(a > b) - Number(a < b));
+  const whole = placesOn.map(([machine, there]) => {
+    return { machine, ends: endsOn.get(machine) ?? [], starts: there.map(({ unit }) => unit) };
+  });
+  const split = whole.map(splitHandoverStep);
+  // With `Conflicts=`, a machine has room only when all its old units have ended. One is previewed.
+  const [sample] = split.find((steps) => steps.length > 1) ?? [];
+  return (sample === undefined || makesRoom(sample) ? split.flat() : whole).sort(
+    ({ starts: [a = ''] }, { starts: [b = ''] }) => Number(a > b) - Number(a < b),
+  );
 }

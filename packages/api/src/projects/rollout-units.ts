@@ -77,10 +77,16 @@ export function rolloutProgressByUnit(
     const notUp = new Set(open.map(({ unit }) => unit));
     const early = planEarlyDestroys(snapshot, revision, scope, notUp);
     for (const name of early.going) set(name, 'changing', 'it is the next to be destroyed', null);
-    for (const [name, why] of early.waiting) {
-      const { state, to = 'launched' } = rows.get(name) ?? {};
-      const isShown = state === 'failed' || (state === 'changing' && snapshot.states.has(name));
-      if (!isShown) set(name, 'waiting', why, to);
+    // A handover goes on by itself when an old instance that restarts or moves is up again.
+    const isUnderWay =
+      early.waiting.size > 0 &&
+      !open.some(({ state }) => state === 'failed') &&
+      toDestroy.some((unit) => unitProgress(snapshot, unit).state === 'changing');
+    for (const [unit, reason] of early.waiting) {
+      const { state, to = 'launched' } = rows.get(unit) ?? {};
+      const isShown = state === 'failed' || (state === 'changing' && snapshot.states.has(unit));
+      if (!isShown)
+        rows.set(unit, { unit, to, state: 'waiting', machines: [], reason, isUnderWay });
     }
     for (const [name, machine] of early.awaited) {
       if (destroyed.every((each) => rows.get(each)?.state === 'done'))

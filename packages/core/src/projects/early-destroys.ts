@@ -4,6 +4,7 @@ import type { Handover, HandoverStep, ProjectRevision } from '../model/project.t
 import type { Unit } from '../model/unit.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
+import { isMarkedForRollback, rollingUpdateOf } from '../status/failed-change.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import type { RequestedCredential } from '../unit-file/named-credentials.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
@@ -12,6 +13,7 @@ import {
   makeInstanceCounter,
   handoversOf,
   handoverStepBudget,
+  handoverWorkload,
 } from './handovers.ts';
 import type { HandoverStepBudget } from './handovers.ts';
 import { renamedUnitsOf } from './renamed-units.ts';
@@ -26,6 +28,17 @@ interface EarlyDestroyPlan {
   readonly waiting: ReadonlyMap<string, string>;
   /** For each global unit, a machine that was cleared for it but does not have it yet. */
   readonly awaited: ReadonlyMap<string, string>;
+}
+
+/**
+ * How many instances of a handover's workload are up. Its steps do not show an old instance that is
+ * down but not in the way, nor one that a superseded revision has destroyed.
+ */
+interface Capacity {
+  readonly size: number;
+  up: number;
+  /** One of the old instances that are down. */
+  readonly oldDown: string | undefined;
 }
 
 /**
@@ -85,32 +98,37 @@ class Decision implements EarlyDestroyPlan {
     let blocker = failed === undefined ? null : `${failed} has failed`;
     const oldDown = open
       .flatMap(({ ends, starts }) => (starts.length === 0 ? [] : ends))
-      .filter((name) => this.#isDown(name))
-      .concat(this.#restartingSiblingsOf(open));
+      .filter((name) => this.#isDown(name));
+    const capacity = this.#capacityOf(open);
     for (const { step, ...budget } of ranked) {
       const others = oldDown.filter((name) => !step.ends.includes(name) && !this.going.has(name));
       blocker ??=
         this.#unsetCredential(step) ??
         describeBudgetExcess(step, budget) ??
-        budgetBlocker(budget, budget.cost === 0 ? down : [...down, ...others]);
+        budgetBlocker(budget, budget.cost === 0 ? down : [...down, ...others]) ??
+        capacityBlocker(step, budget, { ...capacity, up: capacity.up + this.#downOthersIn(step) });
       if (blocker !== null) break;
       this.#end(step.ends);
       down.push(...step.starts.slice(0, 1));
+      capacity.up -= budget.cost;
     }
     for (const name of needRoom) this.waiting.set(name, blocker ?? 'its place is being freed');
   }
 
-  /**
-   * Returns the old instances that need not make room, but are on their way up. Those that have
-   * failed are left out, because they would block the handover that replaces them.
-   */
-  #restartingSiblingsOf(open: readonly HandoverStep[]): string[] {
-    const ends = new Set(open.flatMap((step) => step.ends));
-    const groups = new Set([...ends].map(templateOrName));
-    return this.#scope.toDestroy
-      .filter(({ name }) => groups.has(templateOrName(name)) && !ends.has(name))
-      .filter((unit) => reportedUnitProgress(this.#snapshot, unit).state === 'changing')
-      .map(({ name }) => name);
+  /** Counts the units of a step that are down, and whose template loses no healthy instance by it. */
+  #downOthersIn({ ends }: HandoverStep): number {
+    const groups = [...groupBy(ends, templateOrName).values()];
+    return groups.filter((names) => names.every((name) => this.#isDown(name))).flat().length;
+  }
+
+  #capacityOf(open: readonly HandoverStep[]): Capacity {
+    const ends = open.flatMap((step) => step.ends);
+    const { size, old, wanted } = handoverWorkload(this.#snapshot, this.#revision, ends);
+    return {
+      size,
+      up: [...old, ...wanted].filter((name) => !this.#isDown(name)).length,
+      oldDown: old.find((name) => !this.going.has(name) && this.#isDown(name)),
+    };
   }
 
   /** Decides whether to destroy a dropped unit early that is not part of a handover. */
@@ -259,10 +277,15 @@ class Decision implements EarlyDestroyPlan {
     return [...(this.#snapshot.states.get(name)?.values() ?? [])].some(isServing);
   }
 
-  /** Whether an old unit is down, or about to be stopped for a restart, a move or a reboot. */
+  /** Whether a unit is down, or about to be stopped for a restart, rollback, move or reboot. */
   #isDown(name: string): boolean {
-    const [snapshot, unit] = [this.#snapshot, this.#toDestroy.get(name)];
+    const [snapshot, unit] = [this.#snapshot, this.#snapshot.units.get(name)];
     if (unit?.desiredState !== 'launched') return false;
+    const failures = rollingUpdateOf(snapshot, name)?.failures ?? [];
+    const copies = [...(snapshot.assignments.get(name)?.values() ?? [])];
+    if (copies.some((copy) => isMarkedForRollback(failures, copy))) return true;
+    // Other moves check the budget again when they begin.
+    if (snapshot.rebalance?.moves.some(({ units }) => units.includes(name)) === true) return true;
     const { state, machines } = reportedUnitProgress(snapshot, unit);
     if (machines.some((id) => snapshot.maintenance.get(id)?.task?.state === 'rebooting'))
       return true;
@@ -277,4 +300,16 @@ function budgetBlocker(
 ): string | null {
   if ((down.length + 1) * Math.max(1, cost) <= Math.max(1, allowed)) return null;
   return `${down[0]} has to be up first (MaxUnavailable=)`;
+}
+
+/** Says why a step would leave too few instances up, or null if it would not. */
+function capacityBlocker(
+  { starts: [first = ''] }: HandoverStep,
+  { cost, allowed }: HandoverStepBudget,
+  { size, up, oldDown }: Capacity,
+): string | null {
+  const needed = size - up + cost;
+  if (cost === 0 || needed <= allowed) return null;
+  const stop = oldDown === undefined ? '' : `, or stop ${oldDown} if it stays down`;
+  return `only ${up} of ${size} instances are up, so no other one may end: write MaxUnavailable=${needed} into ${templateOrName(first)}${stop}`;
 }

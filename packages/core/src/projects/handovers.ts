@@ -1,10 +1,12 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Handover, HandoverStep, ProjectRevision } from '../model/project.ts';
+import type { Unit } from '../model/unit.ts';
 import { maxUnavailableCount } from '../options/availability.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
+import { isDroppedByRevision } from './pending-writes.ts';
 
 /**
  * Splits the handover on one machine into as many steps as the smallest template has instances. Old
@@ -33,6 +35,53 @@ export function handoversOf(revision: ProjectRevision): readonly Handover[] {
   if (handovers !== undefined || needRoom.length === 0) return handovers ?? [];
   const ends = [...dropped].filter(([, removal]) => removal === 'first').map(([name]) => name);
   return [{ steps: splitHandoverStep({ ends, starts: needRoom }) }];
+}
+
+/** The launched units on both sides of a handover, which share one `MaxUnavailable=`. */
+interface HandoverWorkload {
+  readonly old: readonly string[];
+  readonly wanted: readonly string[];
+  /** How many instances there were before the handover, or are wanted now if that is less. */
+  readonly size: number;
+}
+
+/**
+ * Returns the workload in which these units or their siblings make room for others. The handovers
+ * of superseded revisions count too, because what they have destroyed may not be replaced yet.
+ */
+export function handoverWorkload(
+  { units, projects, projectRevisions }: ClusterSnapshot,
+  revision: ProjectRevision,
+  names: readonly string[],
+): HandoverWorkload {
+  const revisions = projectRevisions.get(revision.project) ?? new Map<number, ProjectRevision>();
+  const lastDone = projects.get(revision.project)?.done.at(-1) ?? 0;
+  const own = new Set(names.map(templateOrName));
+  const steps = [...revisions.values()]
+    .flatMap((each) => (each.number > lastDone ? handoversOf(each) : []))
+    .filter((each) => each.steps.some(({ ends }) => ends.some((n) => own.has(templateOrName(n)))))
+    .flatMap((each) => each.steps);
+  if (steps.length === 0) return { old: [], wanted: [], size: 0 };
+  const groups = new Set(steps.flatMap((s) => [...s.ends, ...s.starts].map(templateOrName)));
+  const isMember = (name: string): boolean => groups.has(templateOrName(name));
+  const members = [...units.values()].filter(
+    ({ name, desiredState }) => desiredState === 'launched' && isMember(name),
+  );
+  const isOld = (unit: Unit): boolean =>
+    isDroppedByRevision(revision, unit) && revision.dropped.get(unit.name) !== 'never';
+  const old = members.filter(isOld).map(({ name }) => name);
+  const wanted = members.filter((unit) => !isOld(unit)).map(({ name }) => name);
+  const ended = new Set(steps.flatMap(({ ends }) => ends));
+  // An instance that a user has stopped or destroyed is not missed.
+  const count = (all: Iterable<string>): number =>
+    [...all].filter((name) =>
+      units.has(name) ? units.get(name)?.desiredState === 'launched' : ended.has(name),
+    ).length;
+  const completed = [...(revisions.get(lastDone)?.units.keys() ?? [])].filter(isMember);
+  // A revision does not list adopted units, nor the instances of a template without a count.
+  const placed = steps.flatMap(({ ends, starts }) => (starts.length === 0 ? [] : ends));
+  const size = count(completed) || count(new Set([...old.filter((n) => !ended.has(n)), ...placed]));
+  return { old, wanted, size: Math.min(wanted.length, size) };
 }
 
 /** The downtime that a handover step causes, and what `MaxUnavailable=` allows. */

@@ -191,3 +191,15 @@ export function instancesUnblockedByStop(
   if (!hasWorked && up.length > 0 && up.length <= atOnce) return null;
   return copies.flatMap(({ name, waits }) => (waits ? name : [])).sort();
 }
+
+/** Whether one of the failures lists this copy for a rollback from its current file. */
+export function isMarkedForRollback(
+  failures: readonly ChangeFailure[],
+  copy: Pick<Assignment, 'unit' | 'machine' | 'hash'>,
+): boolean {
+  return failures.some(
+    ({ hash, rolledBack }) =>
+      hash === copy.hash &&
+      rolledBack.some(({ unit, machine }) => unit === copy.unit && machine === copy.machine),
+  );
+}

@@ -1,4 +1,5 @@
 import type { ProjectApplyRequest } from '@muster/protocol';
+import { requestForMachine } from '@muster/sim/machine-requests';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
@@ -133,6 +134,90 @@ describe('the instances of a renamed template with a port', () => {
   });
 });
 
+describe('a renamed template that conflicts with the old one', () => {
+  const old = 'Conflicts=www@*.service api@*.service\nCheck=exec /bin/true\nCheckStartSec=20s';
+  const machineOf = async (unit: string) => cluster.machine((await cluster.where(unit))[0] ?? 0);
+  /** The new instances can only run where this old one is. */
+  const besides = async (unit: string, name: string, program: string, more = '') => {
+    const fleet = `MachineID=${(await machineOf(unit)).id}\n${more}`;
+    return pruning(template(name, 3, program, fleet));
+  };
+  const crash = async (unit: string): Promise<void> => {
+    (await machineOf(unit)).systemd.crash(unit);
+    await cluster.clock.advance(2_000);
+  };
+  beforeEach(() => cluster.apply({ units: template('web', 3, 'v1', old) }));
+
+  test('takes the machine of an old instance that has failed', async () => {
+    await crash('web@1.service');
+    await fewestDuring(pruning(template('www', 3, 'missing')));
+    expect(await copies()).toEqual(['web@2', 'web@3']);
+  });
+
+  test('ends no healthy instance while another has failed, until that one is stopped', async () => {
+    await crash('web@3.service');
+    expect(await fewestDuring(await besides('web@1.service', 'www', 'v2'))).toBe(2);
+    expect((await cluster.rollout()).why).toContain(
+      'write MaxUnavailable=2 into www@.service, or stop web@3.service',
+    );
+    await cluster.byHand({ name: 'web@3.service', desiredState: 'loaded' });
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  });
+
+  test('is not stuck while it waits for an old instance that starts', async () => {
+    const { prober } = await machineOf('web@3.service');
+    prober.set('web@3.service', 'fails');
+    await cluster.byHand({ name: 'web@3.service', restart: true });
+    await cluster.begin(await besides('web@1.service', 'www', 'v2'));
+    await fewestIn(3_000);
+    expect(await copies()).toEqual(['web@1', 'web@2', 'web@3']);
+    expect(await cluster.progress()).toMatchObject({ state: 'rolling' });
+    prober.set('web@3.service', null);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  });
+
+  test('counts the instance that a superseded revision has destroyed', async () => {
+    await fewestDuring(await besides('web@1.service', 'www', 'missing'));
+    expect(await fewestDuring(await besides('web@2.service', 'api', 'v2'))).toBe(2);
+    expect((await cluster.rollout()).why).toContain('only 2 of 3 instances are up');
+    const allowed = await besides('web@2.service', 'api', 'v2', 'MaxUnavailable=2');
+    expect(await cluster.apply(allowed)).toMatchObject({ state: 'done' });
+  });
+
+  test.each(['drain', 'rolling restart'])(
+    'holds up a %s of an old instance, also after another apply',
+    async (what) => {
+      const request = await besides('web@1.service', 'www', 'missing');
+      await cluster.apply({ units: template('web', 3, 'v1', `${old}\nOnPartition=stop`) });
+      await fewestDuring(request);
+      await fewestDuring({ ...request, units: [...(request.units ?? []), service('other')] });
+      const { id, systemd, registry } = await machineOf('web@2.service');
+      const before = systemd.peek('web@2.service')?.invocationId;
+      const writer = { units: registry.units, clock: cluster.clock };
+      if (what === 'drain') await requestForMachine('drain', writer, { unit: '', machine: id });
+      else await cluster.byHand({ name: 'web@2.service', restart: true, rolling: true });
+      await fewestIn(10_000);
+      expect(systemd.peek('web@2.service')).toMatchObject({
+        activeState: 'active',
+        invocationId: before,
+      });
+    },
+  );
+
+  test('takes the machine with the fewest old instances', async () => {
+    await cluster.apply({ units: template('web', 5, 'v1', old) });
+    expect(await fewestDuring(pruning(template('www', 5, 'v2')))).toBeGreaterThanOrEqual(4);
+    expect(await cluster.rollout()).toMatchObject({ state: 'done' });
+  });
+
+  test('is refused if more old instances share each machine than may be down', async () => {
+    await cluster.apply({ units: template('web', 6, 'v1', old) });
+    await expect(cluster.begin(pruning(template('www', 6, 'v2')))).rejects.toThrow(
+      'write MaxUnavailable=2 into www@.service',
+    );
+  });
+});
+
 test('a second bad file of a renamed template with a port for each instance ends no more old ones', async () => {
   const ports = 'Ports=900%i\nMachineID=m1\n[Service]\nExecStop=/bin/sleep 1';
   const www = (program: string, more = ''): ProjectApplyRequest =>
@@ -143,6 +228,17 @@ test('a second bad file of a renamed template with a port for each instance ends
   expect(await copies()).toEqual(['web@3']);
   expect(await fewestDuring(www('v2'))).toBeGreaterThanOrEqual(1);
   expect(await copies()).toEqual(['www@1', 'www@2', 'www@3']);
+});
+
+test('an old unit that has failed does not hold up another that ends with it', async () => {
+  const on = (ports: string): string => `Ports=${ports}\nMachineID=m1`;
+  await cluster.apply({
+    units: [service('a', 'v1', on('80 81')), service('b', 'v1', on('82 83'))],
+  });
+  cluster.machine(1).systemd.crash('b.service');
+  await cluster.clock.advance(2_000);
+  const units = [service('c', 'v2', on('80 82')), service('d', 'v2', on('81 83'))];
+  expect(await cluster.apply(pruning(units))).toMatchObject({ state: 'done' });
 });
 
 test('a free machine is tried before anything is ended', async () => {

@@ -43,7 +43,13 @@ export function explainTurnWaits(
   // Only the leader knows how long a unit has been up, so assume that the time has passed.
   const isAvailable = (name: string, machine: string): boolean =>
     hasReachedDesiredState(model, name, machine);
-  const blockers = findTurnBlockers({ model, activeMoves: moving, turns, isAvailable });
+  const blockers = findTurnBlockers({
+    model,
+    activeMoves: moving,
+    turns,
+    isAvailable,
+    disrupted: new Set(),
+  });
   const budget = disruptionBudget(model, 'forecast');
   const situation = { model, outcome, moving, turns, budget };
   // The units of a group share one blocker object, so each is explained only once.

@@ -45,6 +45,7 @@ const stopFirstMoves = (snapshot: ClusterSnapshot): string[] => unitsStoppedBy(a
 
 /** For each kind of decision, the units of stored moves that count as down although they are up. */
 const chargedMoves = {
+  // Also for rollbacks, and restarts of copies whose files were replaced.
   update: stopFirstMoves,
   reboot: stopFirstMoves,
   // A new value must not reach further copies while one of them is starting on another machine.
@@ -59,22 +60,21 @@ const chargedMoves = {
 } satisfies Record<string, (snapshot: ClusterSnapshot) => Iterable<string>>;
 
 /**
- * Opens the ledger of disruptions for one kind of decision. All kinds count the units that are
- * down, and those that a rename has destroyed and not replaced yet.
- * @param charged - unit names or copy keys that this pass has disrupted, although they may be up
+ * Opens the budget for one kind of decision. All kinds count the units that are down, and those
+ * that a rename has destroyed and not replaced yet.
+ * @param ledger - what this pass has disrupted (`PlanState.disrupted`). Spending adds to it.
  * @param instancesOf - may name instances that are known to be up, which saves checking them
  */
 export function disruptionBudget(
   model: Model,
   purpose: keyof typeof chargedMoves,
-  charged: Iterable<string> = [],
+  ledger = new Set<string>(),
   instancesOf = (template: string): TemplateInstances => ({
     up: none,
     others: model.instances.get(template) ?? [],
   }),
 ): DisruptionBudget {
-  const stopping = new Set([...chargedMoves[purpose](model.snapshot), ...charged]);
-  return new DisruptionBudget(model, stopping, instancesOf);
+  return new DisruptionBudget(model, ledger, chargedMoves[purpose](model.snapshot), instancesOf);
 }
 
 export type { DisruptionBudget };
@@ -86,18 +86,21 @@ export type { DisruptionBudget };
  */
 class DisruptionBudget {
   readonly #model: Model;
+  readonly #ledger: Set<string>;
   readonly #stopping: ReadonlySet<string>;
   readonly #instancesOf: (template: string) => TemplateInstances;
   readonly #groups = new Map<string, Group>();
 
   constructor(
     model: Model,
-    stopping: ReadonlySet<string>,
+    ledger: Set<string>,
+    moving: Iterable<string>,
     instancesOf: (template: string) => TemplateInstances,
   ) {
     this.#instancesOf = instancesOf;
     this.#model = model;
-    this.#stopping = stopping;
+    this.#ledger = ledger;
+    this.#stopping = new Set([...moving, ...ledger]);
   }
 
   /** Returns why the unit may not be stopped, or null. A unit that is down is never refused. */
@@ -173,6 +176,14 @@ class DisruptionBudget {
     return this.#groupOf(name).down;
   }
 
+  /** Like `downWith`, but only those that muster itself takes down, as in a move or a rename. */
+  spentWith(name: string): string[] {
+    const missing = missingSuccessorsOf(this.#model, name);
+    return [...this.downWith(name)].filter(
+      (each) => this.#stopping.has(each) || missing.includes(each),
+    );
+  }
+
   /** The number of launched units in this unit's group. */
   sizeOf(name: string): number {
     return this.#groupOf(name).size;
@@ -181,6 +192,7 @@ class DisruptionBudget {
   /** Counts the unit as down from now on. */
   spend({ name }: Pick<UnitSpec, 'name'>): void {
     this.#groupOf(name).down.add(name);
+    this.#ledger.add(name);
   }
 
   /** Stops counting the unit as down. */
@@ -195,6 +207,7 @@ class DisruptionBudget {
     const most = maxUnavailableCount(requirements.availability.maxUnavailable, size);
     if (!isUpOn(this.#model, name, machine) || down.size >= most) return false;
     down.add(copyKey(name, machine));
+    this.#ledger.add(copyKey(name, machine));
     return true;
   }
 

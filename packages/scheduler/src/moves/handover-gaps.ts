@@ -1,11 +1,11 @@
 import {
   currentProjectRevision,
-  handoversOf,
+  handoverWorkload,
   previousDataOwners,
   renamedUnitsOf,
+  templateOf,
   templateOrName,
 } from '@muster/core';
-import { holderOf } from '../hosts/unit-status.ts';
 import { isUp } from '../model/is-up.ts';
 import type { Model } from '../model/model.ts';
 import { removalOf, workloadOf } from '../model/workload.ts';
@@ -16,26 +16,20 @@ import { removalOf, workloadOf } from '../model/workload.ts';
  */
 export function missingSuccessorsOf(model: Model, name: string): string[] {
   const { snapshot } = model;
-  const unit = snapshot.units.get(name);
-  if (unit === undefined || removalOf(snapshot, unit) === 'never') return [];
+  const [unit, own] = [snapshot.units.get(name), templateOf(name)];
+  if (unit === undefined || own === null || removalOf(snapshot, unit) === 'never') return [];
   const project = snapshot.projects.get(unit.project?.name ?? '');
   const revision = project && currentProjectRevision(snapshot, project);
-  const own = templateOrName(name);
   if (revision == null || workloadOf(model, own).remaining.length > 0) return [];
-  const steps = handoversOf(revision)
-    .filter((handover) => handover.steps.some(({ ends }) => ends.map(templateOrName).includes(own)))
-    .flatMap((handover) => handover.steps);
-  const successors = [...steps.flatMap(({ starts }) => starts), ...renamedUnitsOf(snapshot, name)];
-  const exists = (each: string): boolean => snapshot.units.has(each);
-  const later = steps.flatMap(({ ends, starts }) => (ends.some(exists) ? starts : []));
-  return [...new Set(successors.map(templateOrName))].flatMap((template) => {
-    const down = workloadOf(model, template)
-      .remaining.map((each) => each.name)
-      .filter((each) => !isUp(model, each) && !previousDataOwners(snapshot, each).some(exists));
-    // Any instance may take freed room, so those that still wait for room are only counted.
-    const waiting = later.filter((each) => templateOrName(each) === template && exists(each));
-    const unplaced = down.filter((each) => holderOf(snapshot, each) === undefined);
-    const spared = new Set(unplaced.toReversed().slice(0, waiting.length));
-    return down.filter((each) => !spared.has(each));
-  });
+  const { old, wanted, size } = handoverWorkload(snapshot, revision, [name]);
+  // Any instance may take freed room, so the gaps are only counted.
+  const others = [...wanted, ...old].filter((each) => templateOf(each) !== own);
+  const down = others.filter((each) => !isUp(model, each));
+  const gaps = Math.max(0, size - (old.length + wanted.length - down.length));
+  const withData = [...new Set(renamedUnitsOf(snapshot, name).map(templateOrName))]
+    .flatMap((template) => workloadOf(model, template).remaining.map((each) => each.name))
+    .filter((each) => !previousDataOwners(snapshot, each).some((n) => snapshot.units.has(n)));
+  return [
+    ...new Set([...down.sort().slice(0, gaps), ...withData.filter((each) => !isUp(model, each))]),
+  ];
 }

@@ -21,6 +21,7 @@ import {
   hasReachedDesiredState,
   healthStatusOn,
   reportedState,
+  servesWhileUnhealthy,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { assignedSpecOn, pendingSpecForMove } from '../model/rolling-units.ts';
@@ -48,7 +49,7 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
       ? move.units.filter((unit, i) => stepOf(model, move, unit, i) !== 'waits')
       : [],
   );
-  const budget = disruptionBudget(model, 'move', stopped);
+  const budget = disruptionBudget(model, 'move', new Set([...stopped, ...plan.disrupted]));
   const continued = <Move extends StartedMove>(move: Move): MoveState<Move> => {
     const progress = continueMove(plan, move, budget);
     keepSuccessors(plan, move, progress);
@@ -65,7 +66,7 @@ export function continueMoves(plan: PlanState): Pick<Plan, 'moves' | 'requestedM
  * - `arrives`: it is assigned to the new machine, but is not up there yet, or still runs elsewhere.
  * - `failed`: it does not run on the new machine, or is flapping there.
  * - `there`: it is up on the new machine and nowhere else.
- * - `gone`: it should not run any more, or was placed elsewhere, so the move ignores it.
+ * - `gone`: it should not run any more, was placed elsewhere or has to stay, so the move ignores it.
  */
 type Step = 'waits' | 'leaves' | 'arrives' | 'failed' | 'there' | 'gone';
 
@@ -143,7 +144,7 @@ function tryToBegin(
   const isPaused = unpaused.length < names.length;
   const preparing = isUntouched && !isPaused ? prepareSuccessors(plan, move, names) : null;
   if (preparing !== null) return preparing;
-  const refusal = isExempt(plan, move) ? null : stopRefusal(plan, unpaused, { move, budget });
+  const refusal = stopRefusal(plan, unpaused, { move, budget });
   // Do not keep triggers paused while waiting for a blocker that may last long.
   if (refusal !== null) return refusal.isFinal || isPaused ? null : { type: 'moves' };
   const route = routeOf(plan, move, names);
@@ -181,6 +182,9 @@ function stepOf(model: Model, move: StartedMove, unit: string, i: number): Step 
   const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
   if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
+  // The old copy cannot take over any more, and moving back would stop the one with the requests.
+  const isLast = move.order === 'successor-first' && assignments.length === 1;
+  if (isLast && servesWhileUnhealthy(model, unit, to)) return 'gone';
   if (hasFailedItsChange(model, holder) || hasFailedOn(model, unit, to)) return 'failed';
   const reporting = [...(snapshot.states.get(unit)?.keys() ?? [])];
   const isAlone = assignments.length === 1 && reporting.every((machine) => machine === to);
@@ -196,7 +200,7 @@ function hasFailedItsChange({ snapshot }: Model, { unit, machine, hash }: Assign
 }
 
 /** Whether the units may be stopped whatever `MaxUnavailable=` says. */
-function isExempt({ model }: PlanState, move: StartedMove): boolean {
+function isExempt(model: Model, move: StartedMove): boolean {
   // A rebalance has already checked the limit when it chose the move.
   if (!('asker' in move)) return true;
   const { asker, failedOn } = move as RequestedMove;
@@ -217,7 +221,7 @@ function stopRefusal(
     (name) => model.snapshot.units.get(name)?.desiredState === 'launched',
   );
   const units = launched.flatMap((name) => model.specs.get(name) ?? []);
-  for (const unit of units) {
+  for (const unit of isExempt(model, move) ? [] : units) {
     const refusal = budget.refusal(unit);
     if (refusal !== null) return refusal;
   }

@@ -29,7 +29,7 @@ export interface MoveRecordWrites {
   readonly maintenance: readonly Maintenance[];
 }
 
-type MadePlan = Pick<Plan, 'requestedMoves' | 'changes' | 'rolling'>;
+type MadePlan = Pick<Plan, 'requestedMoves' | 'changes' | 'disrupted' | 'toMove'>;
 
 type FailedMove = RequestedMove & { readonly failure: string };
 
@@ -45,7 +45,7 @@ const maxAttempts = 3;
  */
 export function planNextMoves(model: Model, plan: MadePlan, at: number): MoveRecordWrites {
   const { snapshot, index } = model;
-  const isIdle = snapshot.moves === null && plan.rolling.toMove.length === 0;
+  const isIdle = snapshot.moves === null && plan.toMove.length === 0;
   const isDraining = ({ task }: Maintenance): boolean => task?.state === 'draining';
   if (isIdle && ![...snapshot.maintenance.values()].some(isDraining))
     return { moves: null, maintenance: [] };
@@ -75,11 +75,7 @@ class Mover {
     ];
     const changing = plan.changes.map(({ unit }) => unit);
     this.#busy = new Set([...changing, ...underWay.flatMap(({ units }) => units)]);
-    const stopping = new Set([
-      ...unitsStoppedBy(underWay),
-      ...changing,
-      ...plan.rolling.notYetAvailable,
-    ]);
+    const stopping = new Set([...unitsStoppedBy(underWay), ...changing, ...plan.disrupted]);
     this.#budget = disruptionBudget(model, 'move', stopping);
   }
 
@@ -93,7 +89,7 @@ class Mover {
     for (const { move, stage } of this.#plan.requestedMoves.filter(isMoveActive))
       this.#slots.take(move, stage);
     for (const state of this.#plan.requestedMoves) this.#continue(state);
-    for (const unit of this.#plan.rolling.toMove) this.#renew(unit);
+    for (const unit of this.#plan.toMove) this.#renew(unit);
     const maintenance = [...snapshot.maintenance.values()]
       .sort(byUrgency)
       .flatMap((record) => this.#drain(record) ?? []);

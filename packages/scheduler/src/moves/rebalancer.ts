@@ -45,12 +45,13 @@ export class Rebalancer {
    */
   step(
     model: Model,
-    plan: Pick<Plan, 'moves' | 'changes'>,
+    plan: Pick<Plan, 'moves' | 'changes' | 'changeWrites'>,
     times: { readonly now: number; readonly at: number },
   ): { readonly step: RebalanceStep; readonly wakeAt: number | null } {
     const { rebalance } = model.snapshot;
     // Rebalance only if the plan has no other changes, so that their result is visible first.
-    const isQuiet = plan.changes.length === 0 && rebalanceBlocker(model) === null;
+    const isQuiet =
+      plan.changes.length + plan.changeWrites.length === 0 && rebalanceBlocker(model) === null;
     if (rebalance === null) return this.#beginAutomatically(model, { isQuiet, ...times });
     return { step: this.#continue(model, rebalance, { plan, isQuiet }), wakeAt: null };
   }
@@ -122,7 +123,7 @@ export class Rebalancer {
     const taken: StartedMove[] = [];
     if (this.#next.length === 0) return taken;
     const state = newRebalanceSimulation(model);
-    const budget = disruptionBudget(model, 'move', unitsStoppedBy(underWay));
+    const budget = disruptionBudget(model, 'move', new Set(unitsStoppedBy(underWay)));
     const revisionOf = (unit: string): number => holderOf(model.snapshot, unit)?.modRevision ?? 0;
     while (taken.length < count) {
       const next = this.#next.shift();

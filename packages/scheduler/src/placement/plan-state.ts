@@ -47,6 +47,12 @@ export interface PlanState {
   readonly paused: Set<CopyKey>;
   /** Units whose old copy may not end yet, because their move is not complete. */
   readonly retainedCopies: Set<string>;
+  /**
+   * The ledger of disruptions: units, and copies of global units, that count as down for
+   * `MaxUnavailable=` although they may be up. Each step of the pass sees what the earlier ones have
+   * spent. Moves and handovers are charged through their stored records.
+   */
+  readonly disrupted: Set<string>;
   /** Copies whose turn in a rolling update has come, so that this plan gives them the new file. */
   readonly turns: Set<CopyKey>;
   /** Templates and units in a rolling update of which no new copy has lasted `CanarySec=` yet. */

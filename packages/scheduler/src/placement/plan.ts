@@ -87,20 +87,15 @@ export interface Plan {
   readonly moves: readonly MoveState[];
   /** The progress of the moves for drains, users and rolling updates. */
   readonly requestedMoves: readonly MoveState<RequestedMove>[];
-  readonly rolling: RollingMoveDemands;
-  /** Since when each copy has been up, as input for the next plan. */
-  readonly arrivals: UpSinceTimes;
-}
-
-/** The effects of a plan's rolling updates on moves. */
-export interface RollingMoveDemands {
-  /** Units that were just updated, and count as down until they have lasted `MinReadySec=`. */
-  readonly notYetAvailable: ReadonlySet<string>;
+  /** `PlanState.disrupted` at the end of the plan. */
+  readonly disrupted: ReadonlySet<string>;
   /**
    * Units whose turn has come, but that have to get the update on another machine: they may not be
    * down, or the new file does not suit their machine.
    */
   readonly toMove: readonly string[];
+  /** Since when each copy has been up, as input for the next plan. */
+  readonly arrivals: UpSinceTimes;
 }
 
 /** This leader's observations of each unit with `Reschedule=on-failure`, kept in memory. */

@@ -49,7 +49,7 @@ function partsOf(plan: Plan): Map<string, string> {
     relocations: sorted(plan.relocations),
     observedConditions: sorted(plan.observedConditions),
     arrivals: sorted(plan.arrivals),
-    rolling: [plan.rolling.toMove, [...plan.rolling.notYetAvailable].sort()],
+    rolling: [plan.toMove, [...plan.disrupted].sort()],
   };
   return new Map(
     Object.entries({ ...parts, ...maps }).map(([part, value]) => [part, JSON.stringify(value)]),

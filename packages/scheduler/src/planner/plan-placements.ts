@@ -55,6 +55,7 @@ export function planPlacements(
     successors: new Map(),
     paused: new Set(copiesPausedForReboots(model)),
     retainedCopies: new Set(),
+    disrupted: new Set(),
     turns: new Set(),
     canaries: new Set(),
     changeRequests: new Map(),
@@ -69,7 +70,7 @@ export function planPlacements(
   withdrawDestroyed(plan);
   const reviews = evaluateRollingUpdates(plan);
   const moves = continueMoves(plan);
-  const rolling = decideTurns(plan, steady);
+  const toMove = decideTurns(plan, steady);
   decideCheckRestarts(plan);
   const toDecide = placementOrder(model, unitsToDecide(plan), (unit) => isMoving(model, unit));
   evictUnfitUnits(plan, toDecide);
@@ -94,7 +95,8 @@ export function planPlacements(
     observedConditions: failing.observedConditions,
     exhausted: failing.exhausted,
     ...moves,
-    rolling,
+    disrupted: plan.disrupted,
+    toMove,
     arrivals: plan.upTimer.arrivals,
   };
 }

@@ -17,7 +17,7 @@ import type { ChangeMember } from '../model/workload.ts';
 import { truncateChangeRecord } from './record-size.ts';
 import { evaluateRollingUpdate } from './evaluate-update.ts';
 import type { RollingUpdateStatus } from './evaluate-update.ts';
-import { copiesRestartedWith, markForRollback } from './rollbacks.ts';
+import { chargeRollbacks, copiesRestartedWith, markForRollback } from './rollbacks.ts';
 
 /** The evaluations of rolling updates, by the name of the template or unit. */
 type StatusByName = ReadonlyMap<string, RollingUpdateStatus>;
@@ -42,6 +42,7 @@ export function evaluateRollingUpdates(plan: PlanState): StatusByName {
   }
   for (const { rollbacks } of reviews.values())
     for (const member of rollbacks) rollBackCompanions(plan.model, reviews, member);
+  for (const { record } of reviews.values()) chargeRollbacks(plan, record.failures);
   for (const name of lostMembers(plan)) if (!reviews.has(name)) updateLostCopies(plan, name);
   return reviews;
 }

@@ -1,13 +1,17 @@
 import {
   findBlockingFailure,
   availableLastHealthyVersion,
+  isMarkedForRollback,
   movesUnderWay,
   maxUnavailableCount,
 } from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
+import { copyKey } from '../hosts/copy-key.ts';
 import { conditionOn, hasClients, hasFailedOn } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { affinityGroupOf } from '../moves/decide-move.ts';
+import { disruptionBudget } from '../moves/disruption-budget.ts';
+import type { PlanState } from '../placement/plan-state.ts';
 import { requirementsOf } from './faults.ts';
 import { hasRunningAgent, isAssignmentCurrent } from './members.ts';
 import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
@@ -48,19 +52,21 @@ function mayBeStopped(
   );
   const { maxUnavailable } = requirementsOf(model, copy).availability;
   const most = Math.min(maxUnavailableCount(maxUnavailable, others.length + 1), others.length);
-  return down.length < Math.max(1, most);
+  const counted = new Set([copy, ...down].map(({ unit }) => unit));
+  const spent = disruptionBudget(model, 'update').spentWith(copy.unit);
+  return down.length + spent.filter((name) => !counted.has(name)).length < Math.max(1, most);
 }
 
-/** Whether one of the failures lists this copy for a rollback from its current file. */
-export function isMarkedForRollback(
+/** Charges the copies that are about to be rolled back to the ledger of disruptions. */
+export function chargeRollbacks(
+  { model, disrupted }: PlanState,
   failures: readonly ChangeFailure[],
-  copy: ChangeMember['copy'],
-): boolean {
-  return failures.some(
-    ({ hash, rolledBack }) =>
-      hash === copy.hash &&
-      rolledBack.some(({ unit, machine }) => unit === copy.unit && machine === copy.machine),
-  );
+): void {
+  for (const { unit, machine } of failures.flatMap(({ rolledBack }) => rolledBack)) {
+    const copy = model.snapshot.assignments.get(unit)?.get(machine);
+    if (copy === undefined || !isMarkedForRollback(failures, copy)) continue;
+    disrupted.add(requirementsOf(model, copy).isGlobal ? copyKey(unit, machine) : unit);
+  }
 }
 
 function hasWayBack({ snapshot }: Model, { unit }: ChangeMember): boolean {

@@ -1,4 +1,9 @@
-import { rollingUpdateOf, templateOf, maxUnavailableCount } from '@muster/core';
+import {
+  isMarkedForRollback,
+  rollingUpdateOf,
+  templateOf,
+  maxUnavailableCount,
+} from '@muster/core';
 import type { Assignment } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
 import { conditionOn, healthStatusOn, isRunning, upToDateState } from '../hosts/unit-status.ts';
@@ -8,7 +13,9 @@ import type { PlanState } from '../placement/plan-state.ts';
 import { holdersOf } from './turn-context.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { movingUnits } from '../model/stored-moves.ts';
-import { isMarkedForRollback } from '../rolling-updates/rollbacks.ts';
+import { disruptionBudget } from '../moves/disruption-budget.ts';
+import type { DisruptionBudget } from '../moves/disruption-budget.ts';
+import { allowsDowntime } from './readiness.ts';
 
 const maxIntervalMs = 15 * 60_000;
 
@@ -49,6 +56,7 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
   );
   // Moving units are skipped, because changing their assignment would cancel the move.
   const moving = movingUnits(model.snapshot);
+  const budget = disruptionBudget(model, 'update', plan.disrupted);
   const taken = new Set(
     copies.filter((copy) => copy.restartOf !== undefined || isBeingStarted(plan, copy)),
   );
@@ -69,10 +77,24 @@ function decideGroup(plan: PlanState, names: readonly string[]): void {
     // The copy counts as down already, so `MaxUnavailable=0` does not forbid its restart.
     const most = Math.max(1, maxUnavailableCount(limit, copies.length));
     const rank = taken.has(copy) ? [...taken].indexOf(copy) : taken.size;
-    if (rank >= most) continue;
+    if (rank >= most || !spendBudget(model, budget, copy)) continue;
     taken.add(copy);
     plan.checkRestarts.set(copyKey(unit, machine), run);
   }
+}
+
+/** Charges the restart of a copy that is up, or returns false if the budget does not allow it. */
+function spendBudget(
+  model: Model,
+  budget: DisruptionBudget,
+  { unit, machine }: Assignment,
+): boolean {
+  const spec = assignedSpecOn(model, unit, machine);
+  if (spec === undefined || !isRunning(model, unit, machine) || !allowsDowntime(spec)) return true;
+  if (spec.requirements.isGlobal) return budget.spendCopy(spec, machine);
+  if (budget.refusal(spec) !== null) return false;
+  budget.spend(spec);
+  return true;
 }
 
 /** Returns the id of an invocation whose files were replaced, unless its restart was requested. */

@@ -27,8 +27,8 @@ interface CredentialTurns {
   readonly turns: ReadonlySet<CopyKey>;
   /** Units that may not be down, and so get the new values by moving to another machine. */
   readonly toMove: readonly string[];
-  /** Units that count as down, because they have not been up for long enough since a change. */
-  readonly notYetAvailable: ReadonlySet<string>;
+  /** A copy of the ledger, with these turns and the units that have not been up for long enough. */
+  readonly disrupted: ReadonlySet<string>;
   /** For each waiting unit, why one of its copies has to wait. */
   readonly blockers: ReadonlyMap<string, TurnBlocker>;
 }
@@ -38,20 +38,18 @@ interface CredentialTurns {
  * credential form one queue, even of different units, so that a wrong value takes down only one.
  * The progress is read from assignments and states, so that any leader can continue.
  * @param context - its `turns` are those that rolling updates have got in the same plan
- * @param notYetAvailable - units that count as down because of rolling updates
  * @param sample - saves time, but the returned blockers are then incomplete
  */
 export function decideCredentialTurns(
   context: TurnDecisionInput,
-  notYetAvailable: ReadonlySet<string>,
   sample?: CredentialRestartUnits,
 ): CredentialTurns {
   if (sample !== undefined) {
-    const decision = new Decision(context, notYetAvailable, sample);
+    const decision = new Decision(context, sample);
     const turns = decision.decide();
     if (!decision.passedOver.some((unit) => sample.firsts.has(unit))) return turns;
   }
-  return new Decision(context, notYetAvailable).decide();
+  return new Decision(context).decide();
 }
 
 /** The blockers that apply to all copies which use one credential. */
@@ -72,26 +70,22 @@ class Decision {
   readonly #queues = new Map<string, Queue>();
   readonly #turns = new Set<CopyKey>();
   readonly #toMove: string[] = [];
-  readonly #notYetAvailable: Set<string>;
+  /** A copy, because a decision from a sample may be discarded. */
+  readonly #disrupted: Set<string>;
   readonly #blockers = new Map<string, TurnBlocker>();
   /** Units that move, or have their turn in a rolling update. */
   readonly #busy: ReadonlySet<string>;
   readonly #budget: DisruptionBudget;
 
-  constructor(
-    context: TurnDecisionInput,
-    notYetAvailable: ReadonlySet<string>,
-    sample?: CredentialRestartUnits,
-  ) {
+  constructor(context: TurnDecisionInput, sample?: CredentialRestartUnits) {
     const { model, turns } = context;
     this.#context = context;
     this.#model = model;
     this.#units = sample ?? model.credentials;
-    this.#notYetAvailable = new Set(notYetAvailable);
     const updated = [...turns].map((turn) => parseCopyKey(turn).unit);
     this.#busy = new Set([...movingUnits(model.snapshot), ...updated]);
-    const charged = [...updated, ...notYetAvailable];
-    this.#budget = disruptionBudget(model, 'credential', charged, sample?.instancesOf);
+    this.#disrupted = new Set([...context.disrupted, ...updated]);
+    this.#budget = disruptionBudget(model, 'credential', this.#disrupted, sample?.instancesOf);
   }
 
   decide(): CredentialTurns {
@@ -123,7 +117,7 @@ class Decision {
     return {
       turns: this.#turns,
       toMove: this.#toMove,
-      notYetAvailable: this.#notYetAvailable,
+      disrupted: this.#disrupted,
       blockers: this.#blockers,
     };
   }
@@ -266,7 +260,7 @@ class Decision {
       else if (isRunning(model, unit, machine) && this.#context.isAvailable(unit, machine))
         isAnyAvailable = true;
       else {
-        this.#notYetAvailable.add(unit);
+        this.#disrupted.add(unit);
         blocker ??= trialBlocker(unit);
       }
     }

@@ -32,6 +32,8 @@ export interface TurnDecisionInput {
   readonly canaries?: ReadonlySet<string>;
   /** The requests of each change as this plan stores them. Without it, the stored ones count. */
   readonly changeRequests?: ReadonlyMap<string, readonly RollingRequestGroup[]>;
+  /** `PlanState.disrupted`, to which the turns are charged. */
+  readonly disrupted: Set<string>;
   /** The output: copies whose turn has come are added here. */
   readonly turns: Set<CopyKey>;
 }

@@ -6,7 +6,6 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import { needsSurgeCopy, turnRestartsCopy } from '../model/rolling-units.ts';
 import { isUpForMinReady } from '../placement/availability.ts';
-import type { RollingMoveDemands } from '../placement/plan.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import {
   updateChangesResources,
@@ -62,17 +61,15 @@ interface Waiting {
  * Decides which copies get their new file now in rolling updates. A group continues when its
  * updated copies are available, and halts when one has failed. A change that interrupts nothing
  * does not wait. Restarts for credentials get what is left of `MaxUnavailable=`.
+ * @returns the units that have to get their update on another machine
  */
-export function decideTurns(
-  plan: PlanState,
-  steady: CredentialRestartCache | null,
-): RollingMoveDemands {
-  const { model, activeMoves, turns, canaries, changeRequests } = plan;
-  if (model.pending.size + model.credentials.outdated.size === 0)
-    return { notYetAvailable: new Set(), toMove: [] };
+export function decideTurns(plan: PlanState, steady: CredentialRestartCache | null): string[] {
+  const { model, activeMoves, disrupted, turns, canaries, changeRequests } = plan;
+  if (model.pending.size + model.credentials.outdated.size === 0) return [];
   const context: TurnDecisionInput = {
     model,
     activeMoves,
+    disrupted,
     turns,
     canaries,
     changeRequests,
@@ -81,18 +78,16 @@ export function decideTurns(
   const rolling = new Turns(context).decide();
   // The sample checks only `MinReadySec=`, which is not enough while a canary is pending.
   const sample = canaries.size === 0 ? steady?.sample(model, plan.upTimer) : undefined;
-  const credentials = decideCredentialTurns(context, rolling.notYetAvailable, sample);
+  const credentials = decideCredentialTurns(context, sample);
   for (const turn of credentials.turns) plan.credentialTurns.add(turn);
-  return {
-    notYetAvailable: credentials.notYetAvailable,
-    toMove: [...rolling.toMove, ...credentials.toMove],
-  };
+  for (const name of credentials.disrupted) disrupted.add(name);
+  return [...rolling.toMove, ...credentials.toMove];
 }
 
 /** Decides like `decideTurns`, and returns why each waiting unit does not get its turn now. */
 export function findTurnBlockers(context: TurnDecisionInput): ReadonlyMap<string, TurnBlocker> {
-  const { notYetAvailable, blockers } = new Turns(context).decide();
-  const credentials = decideCredentialTurns(context, notYetAvailable);
+  const { blockers } = new Turns(context).decide();
+  const credentials = decideCredentialTurns(context);
   for (const turn of credentials.turns) context.turns.add(turn);
   return new Map([...credentials.blockers, ...blockers]);
 }
@@ -120,7 +115,6 @@ class Turns {
   /** The waiting units by name. A unit is removed when it gets its turn. */
   readonly #waiting = new Map<string, Waiting>();
   readonly #blockers = new Map<string, TurnBlocker>();
-  readonly #notYetAvailable = new Set<string>();
   readonly #toMove: string[] = [];
   /** Hosts on which a turn changes reservations. Further such turns wait for the next plan. */
   readonly #resized = new Set<Host>();
@@ -130,7 +124,7 @@ class Turns {
     this.#model = context.model;
   }
 
-  decide(): RollingMoveDemands & { readonly blockers: ReadonlyMap<string, TurnBlocker> } {
+  decide(): { toMove: readonly string[]; blockers: ReadonlyMap<string, TurnBlocker> } {
     const { pending, specs, snapshot } = this.#model;
     const moved = movingUnits(snapshot);
     const superseded = new Set(
@@ -148,15 +142,11 @@ class Turns {
           : this.#admit(next, moved);
       if (blocker !== null) this.#blockers.set(next.name, blocker);
     }
-    const budget = disruptionBudget(this.#model, 'update', this.#notYetAvailable);
+    const budget = disruptionBudget(this.#model, 'update', this.#context.disrupted);
     for (const template of new Set([...this.#waiting.keys()].flatMap((n) => templateOf(n) ?? [])))
       for (const name of spareInstances(this.#model, template)) budget.spare(name);
     for (const group of this.#groups.values()) this.#decideGroup(group, budget);
-    return {
-      notYetAvailable: this.#notYetAvailable,
-      toMove: this.#toMove,
-      blockers: this.#blockers,
-    };
+    return { toMove: this.#toMove, blockers: this.#blockers };
   }
 
   /**
@@ -227,7 +217,7 @@ class Turns {
         return;
       }
       if (this.#context.isAvailable(name, holder.machine)) return;
-      this.#notYetAvailable.add(name);
+      this.#context.disrupted.add(name);
       group.busy.add(name);
     }
     if (unit.createRevision === unit.modRevision) group.added.add(name);

@@ -14,8 +14,10 @@ const recoveryMs = 10_000;
 export class RolloutsChecker {
   /** The number of the newest version of the shop. Each new file has a higher one. */
   newest = 0;
-  /** The fewest workers that any revision has asked for, or has found. */
+  /** The fewest workers that any revision has asked for. */
   fewestWorkers = 0;
+  /** The workers' `MaxUnavailable=`. */
+  maxUnavailable = 1;
   readonly #scene: RoutesScene;
   readonly #stops: StopChecker;
   /** The newest version to which each proxy sent requests at the last step, by `MACHINE STEM`. */
@@ -70,17 +72,15 @@ export class RolloutsChecker {
 
   /** X10: musterd stops or restarts these units, or reboots their machine. */
   stopping(site: Site, units: readonly string[]): void {
-    const { records, report, count } = this.#scene;
+    const { report, count } = this.#scene;
     const up = this.#stops.runs.filter(
       (run) =>
         workerStems.includes(stemOf(run.unit)) && run.site.prober.answerOf(run.unit) === 'passes',
     );
     const left = up.filter((run) => run.site !== site || !units.includes(run.unit));
     if (left.length === up.length || this.#faults > 0) return;
-    // A handover does not wait for an old instance that has failed, because it may be the fix.
-    if (!units.some((unit) => records.has(`unit/${unit}`)) && hasFailure(records, workerStems))
-      return;
-    if (left.length >= this.fewestWorkers - 1) return count('stops of workers within the budget');
+    if (left.length >= this.fewestWorkers - this.maxUnavailable)
+      return count('stops of workers within the budget');
     const seen = `${units.join(', ')} on ${site.id}: ${left.length} of ${this.fewestWorkers} workers stay up`;
     report('X10', [...workerStems.map((stem) => `${stem}@`), 'client'], seen);
   }

@@ -8,7 +8,7 @@ import type { Random } from '../random.ts';
 import { RolloutsChecker } from './rollouts-checker.ts';
 import type { RoutesScene } from './scene.ts';
 import type { StopChecker } from './stop-checker.ts';
-import { shopHost, stemOf, webStems, workerStems } from './units.ts';
+import { shopHost, webStems, workerStems } from './units.ts';
 
 /** The requests, with the relative frequency of each. */
 const requests = {
@@ -56,6 +56,8 @@ export class RolloutsScenario {
   #canarySec: number;
   #web: Template;
   #workers: Template = { stem: 'work', count: 3, version: 1, health: 'good' };
+  /** The answer to the last request, and what the rollout last waited for. */
+  readonly #answers = ['', ''];
   readonly #earlier: Template[] = [];
 
   constructor(scene: RoutesScene, stops: StopChecker, random: Random) {
@@ -94,6 +96,14 @@ export class RolloutsScenario {
     this.#web = { ...this.#web, version: ++this.checker.newest, health: 'good' };
     this.#workers = { ...this.#workers, version: this.#workers.version + 1, health: 'good' };
     void this.#sendApply();
+    await this.#expect(['done', 'stuck'], advance);
+    // If a handover is impossible within the budget, the user allows what muster asks for.
+    const asked = Number(/write MaxUnavailable=(\d+)/.exec(this.#answers.join())?.[1]);
+    if (asked > 1) {
+      count('handovers that needed a higher MaxUnavailable=');
+      this.checker.maxUnavailable = asked;
+      void this.#sendApply();
+    }
     await this.#expect(['done'], advance);
   }
 
@@ -105,6 +115,7 @@ export class RolloutsScenario {
       void this.#readRollout().then((rollout) => seen.push(rollout));
       await advance(pollMs - 500);
       const [before, state = ''] = seen.slice(-2).map((rollout) => rollout?.state);
+      this.#answers[1] = seen.at(-1)?.why ?? '';
       if (state === before && states.includes(state)) return state;
     }
     const { state, why } = seen.at(-1) ?? {};
@@ -142,6 +153,7 @@ export class RolloutsScenario {
       count(`refused: ${what}`);
       return messageOf(error);
     });
+    this.#answers[0] = answer;
     count(`request ${what}`);
     say('client', `answer of ${id}: ${what}: ${answer}`);
   }
@@ -161,8 +173,14 @@ export class RolloutsScenario {
       await units.credentials.set({ name: 'key', value, origin, restartsUnits: true, previous });
       return 'set';
     }
+    const before = this.#workers;
     this.#edit(type, random);
-    return this.#apply(units);
+    const edited = this.#workers;
+    return this.#apply(units).catch((error: unknown) => {
+      // A refused rename would otherwise get all later applies refused.
+      if (this.#workers === edited) this.#workers = before;
+      throw error;
+    });
   }
 
   #edit(type: Request, random: Random): void {
@@ -194,17 +212,11 @@ export class RolloutsScenario {
     const shop = `Ports=auto\nRoute=${shopHost}\nStrategy=blue-green\nCanarySec=${this.#canarySec}s`;
     const all = [
       ...unitsOf(web, shop),
-      ...unitsOf(workers, `Conflicts=${rival}@*\nMaxUnavailable=1\nOnPartition=stop`),
+      ...unitsOf(
+        workers,
+        `Conflicts=${rival}@*\nMaxUnavailable=${this.checker.maxUnavailable}\nOnPartition=stop`,
+      ),
     ];
-    // A revision plans its handover for the instances that an interrupted one has left.
-    const stems = this.#scene.records
-      .names('unit')
-      .filter((name) => /@\d/.test(name))
-      .map(stemOf);
-    for (const stem of workerStems) {
-      const found = stems.filter((each) => each === stem).length || Infinity;
-      this.checker.fewestWorkers = Math.min(this.checker.fewestWorkers, found);
-    }
     const writer = { units, explainer: this.#explainer, origin };
     const wanted = { ...(request ?? { units: all }), prune: true, most: 100 };
     const { number } = await applyProject(writer, 'shop', wanted);
