@@ -60,8 +60,12 @@ export function isInBlueGreenUpdate(snapshot: ClusterSnapshot, name: string): bo
 /** Returns the hashes of the files whose copies get requests. */
 function servingVersions(model: Model, group: string): ReadonlySet<string> {
   const { launched, remaining } = workloadOf(model, group);
-  // Instances that a rollout removes have no say, unless it removes them all.
-  const byTarget = groupBy(remaining.length > 0 ? remaining : launched, ({ hash }) => hash);
+  // Instances that a rollout removes have no say. If it removes all, those with the last file have.
+  const revisionOf = ({ project }: Unit): number => project?.revision ?? 0;
+  const [last] =
+    remaining.length > 0 ? [] : launched.toSorted((a, b) => revisionOf(b) - revisionOf(a));
+  const deciding = last ? launched.filter(({ hash }) => hash === last.hash) : remaining;
+  const byTarget = groupBy(deciding, ({ hash }) => hash);
   const intended = new Set(
     [...byTarget].flatMap(([target, units]) => intendedVersions(model, target, units)),
   );

@@ -20,6 +20,7 @@ import { hasRunningAgent } from '../rolling-updates/members.ts';
 import { workloadOf, instancesOf } from '../model/workload.ts';
 import { describeMissingResource } from '../constraints/resources.ts';
 import {
+  conditionOn,
   hasFailedOn,
   hasReachedDesiredState,
   holderOf,
@@ -105,17 +106,26 @@ function isObsolete(input: SurgeInput, surge: string): boolean {
   if (unit?.desiredState !== 'launched') return true;
   if (standsInForInstance(input, unit)) return false;
   const own = [...(addresses.get(surge)?.values() ?? [])];
-  if (!own.some(({ isUp, isFailing }) => isUp || isFailing === true)) return true;
+  const isHealthy = own.some(({ isUp }) => isUp) || isAboutToServe(model, surge);
+  if (!isHealthy && !own.some(({ isFailing }) => isFailing === true)) return true;
   if (staleProxyRoutesReason(model) !== null) return false;
   if (outlastsItsUpdate(model, unit)) return takesRoomOfInstance(input, name);
   // An unhealthy instance is as good as an unhealthy surge copy.
-  const isHealthy = own.some(({ isUp }) => isUp);
   const isReplaced = instancesOf(model, templateOrName(name))
     .flatMap((instance) => [...(addresses.get(instance)?.values() ?? [])])
+    // An instance on standby has another version than a copy that gets the requests.
+    .filter(({ isStandby }) => isStandby !== true || !isSurgeCopyServing(model.snapshot, name))
     .some(({ unit: instance, machine, isUp, isFailing }) =>
       isUp ? isRunning(model, instance, machine) : isFailing === true && !isHealthy,
     );
   return isReplaced || takesRoomOfInstance(input, name);
+}
+
+/** Whether the copy starts, as after a boot, or is up although its address may not say so yet. */
+function isAboutToServe(model: Model, surge: string): boolean {
+  const machine = holderOf(model.snapshot, surge)?.machine;
+  if (machine === undefined || !hasRunningAgent(model, machine)) return false;
+  return ['changing', 'starting', 'up'].includes(conditionOn(model, surge, machine));
 }
 
 /**

@@ -20,7 +20,7 @@ interface Fields {
   readonly isUp?: boolean;
   readonly isShuttingDown?: boolean;
   readonly activeState?: string;
-  readonly check?: { readonly hasPassed?: boolean };
+  readonly check?: { readonly status?: string; readonly hasPassed?: boolean };
   readonly isFailing?: true;
   readonly isStandby?: true;
   readonly revision?: number;

@@ -20,6 +20,8 @@ export class BlueGreenChecker {
   readonly #stops: StopChecker;
   /** When each run that has passed its check was last seen, unless muster has stopped it. */
   readonly #seenAt = new Map<Run, number>();
+  /** When each run was last reported as failing its check without ever having passed it. */
+  readonly #failedAt = new Map<Run, number>();
 
   constructor(scene: RoutesScene, stops: StopChecker) {
     this.#scene = scene;
@@ -28,11 +30,14 @@ export class BlueGreenChecker {
 
   /** X7: a proxy sends the requests of the shop to one version. Called at each step. */
   look(): void {
-    const { sites, clock, report, count } = this.#scene;
+    const { sites, clock, records, report, count } = this.#scene;
     const runs = this.#stops.runs.filter(({ unit }) => isWeb(unit));
     for (const run of runs) {
       if (this.#seenAt.has(run) || run.site.prober.answerOf(run.unit) === 'passes')
         this.#seenAt.set(run, clock.monotonic());
+      const { check } = records.fields(`state/${run.site.id}/${run.unit}`);
+      if (check?.status === 'failing' && check.hasPassed === false)
+        this.#failedAt.set(run, clock.monotonic());
     }
     for (const { id, haproxy } of sites) {
       const servers = serversOf(haproxy.worker, backendNameOf(`${shopHost}/`));
@@ -55,6 +60,8 @@ export class BlueGreenChecker {
     this.#seenAt.delete(run);
     // The decision precedes the wait for clients, in which the other copies may have been lost.
     const decidedAt = (run.wait?.since ?? clock.monotonic()) - lagMs;
+    // This run has never served, and no probe had shown yet that it would now.
+    if ((this.#failedAt.get(run) ?? -Infinity) >= decidedAt) return;
     const isCovered =
       [...this.#seenAt.values()].some((at) => at >= decidedAt) ||
       this.#stops.runs.some(

@@ -35,13 +35,13 @@ function send(request: ProjectApplyRequest): void {
 
 function deploy(
   version: string,
-  { count = 2, health = 'after-1', more = '', sidecar = '' } = {},
+  { count = 2, health = 'after-1', more = '', sidecar = '', stem = 'web' } = {},
 ): void {
   const file = `[Service]\nExecStart=/bin/${version}\nEnvironment=HEALTH=${health}\n[X-Fleet]\nPorts=auto\nRoute=${shopHost}\nCheck=/up\nCheckStartSec=5s\nMinReadySec=2s\nStrategy=blue-green\n${more}\n`;
-  const instances = Array.from({ length: count }, (_, i) => `web@${i + 1}.service`);
+  const instances = Array.from({ length: count }, (_, i) => `${stem}@${i + 1}.service`);
   send({
     units: [
-      { name: 'web@.service', file, desiredState: 'inactive', isCounted: true },
+      { name: `${stem}@.service`, file, desiredState: 'inactive', isCounted: true },
       ...instances.map((name) => ({ name, desiredState: 'launched' as const })),
       ...(sidecar === ''
         ? []
@@ -176,6 +176,24 @@ describe.each([1, 3])('a second apply within CanarySec=, with %d instances', (co
       expect(served).toEqual(['v1', 'v2', 'v3', 'v2', 'v4']);
     }));
 
+  test('keeps the second version if the third never passes', () =>
+    play(2, count, async () => {
+      await begin('never');
+      await pass(30);
+      expect(served).toEqual(['v1', 'v2']);
+    }));
+
+  test('ends on a version that works if the second is lost too', () =>
+    play(2, count, async () => {
+      await begin('never');
+      await until(() => versions().includes('v3'));
+      const surges = copies().filter(({ unit }) => isSurgeName(unit));
+      for (const { prober } of scene.sites)
+        for (const { unit } of surges) prober.set(unit, 'fails');
+      await pass(60);
+      expect([served.at(-1), served.includes('v3')]).toEqual(['v1', false]);
+    }));
+
   test('can be undone', () =>
     play(2, count, async () => {
       await begin('never');
@@ -289,6 +307,17 @@ test('an update ends if the next apply only removes an instance', () =>
     expect(versions().sort()).toEqual(['v1', 'v1', 'v2', 'v2']);
     await until(isAtRest('v2', 1));
     expect(served).toEqual(['v1', 'v2']);
+  }));
+
+test('a rename after the switch does not bring back the version of a removed instance', () =>
+  play(1, 2, async () => {
+    deploy('v2', { count: 1, more: 'CanarySec=1h' });
+    await until(() => served.includes('v2'));
+    deploy('v3', { stem: 'app', health: 'never' });
+    await pass(15);
+    expect(served).toEqual(['v1', 'v2']);
+    deploy('v4');
+    await until(isAtRest('v4', 2));
   }));
 
 test('a sidecar that would stop the surge copy fails the update before the switch', () =>

@@ -9,7 +9,11 @@ test.each([
   { seed: 17, scenario: 'rollouts', what: 'a drain during a rename' },
   { seed: 18, scenario: 'rollouts', what: 'a rename while an old instance restarts' },
   { seed: 21, scenario: 'rollouts', what: 'fewer instances during a blue-green update' },
+  { seed: 3197, scenario: 'rollouts', what: 'a rename while only a surge copy has the version' },
   { seed: 78, scenario: 'blue-green', what: 'two versions that are both on standby' },
+  { seed: 1017, scenario: 'blue-green', what: 'a surge copy that starts after a boot' },
+  { seed: 1038, scenario: 'blue-green', what: 'a surge copy whose address is not published yet' },
+  { seed: 1182, scenario: 'blue-green', what: 'a moved unit fails while its old copy drains' },
 ] as const)('seed $seed of $scenario violates nothing: $what', async ({ seed, scenario }) => {
   const options = { seed, scenario, minutes: 0.5, without: new Set<never>(), print: null };
   const { violation, trace } = await simulate(options);
