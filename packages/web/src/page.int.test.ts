@@ -71,6 +71,15 @@ test('a unit and a machine show what is used', async () => {
   await sees(page, '.use', /api@1.*limit\s*-.*OOM\s*2.*api@2/);
 });
 
+test('a machine shows the units that run replaced files', async () => {
+  await show(1, 3);
+  const outdated = { units: [{ name: 'api@.service', file: '/usr/bin/node' }], omitted: 0 };
+  cluster.setMachine(0, { system: { rebootNeed: 'no', outdated } });
+  await go(page, `#/machine/${idOf(0)}`);
+  await page.reload();
+  await sees(page, '.step', /api@.* the old \/usr\/bin\/node.*musterctl restart --rolling api@1/);
+});
+
 test('the verdict follows the cluster, with one card for each problem', async () => {
   await show(3, 21);
   expect(page.url()).toMatch(/\/#\/$/);
