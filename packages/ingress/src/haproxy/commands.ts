@@ -1,5 +1,6 @@
 import {
   backendServerName,
+  backupServerNames,
   dummyServerName,
   enabledServerNames,
   refusingAddress,
@@ -29,8 +30,8 @@ export type HaproxyCommand =
       readonly type: 'add' | 'enable' | 'disable';
       readonly backend: string;
       readonly server: string;
-      /** Whether an added server gets no connection check. */
-      readonly isUnobserved?: true;
+      /** Whether the backend is one of `customBackends`. */
+      readonly isCustom?: true;
     }
   | {
       readonly type: 'point-backup';
@@ -44,12 +45,12 @@ export type HaproxyCommand =
  * Returns the next commands that make HAProxy's servers match the tables. Old servers of a backend
  * are disabled only once all new ones are seen to be enabled, so a change takes two rounds. With
  * `switchesAtOnce`, the first round only adds servers, and the second enables and disables them.
- * @param unobserved - the result of `unobservedBackends`
+ * @param custom - the result of `customBackends`
  */
 export function commandsToSyncServers(
   tables: BackendTables,
   { backends, backupAddresses }: HaproxyRuntimeState,
-  unobserved: ReadonlySet<string>,
+  custom: ReadonlySet<string>,
 ): HaproxyCommand[] {
   const backups = [...backupAddresses].flatMap(([backend, address]): HaproxyCommand[] => {
     const to = tables[backend]?.fallback ?? refusingAddress;
@@ -61,7 +62,7 @@ export function commandsToSyncServers(
     const surplus = [...servers].flatMap(([server, isEnabled]) =>
       isEnabled && !wanted.has(server) ? server : [],
     );
-    const options = unobserved.has(backend) && { isUnobserved: true as const };
+    const options = custom.has(backend) && { isCustom: true as const };
     const commands = (type: 'add' | 'enable' | 'disable', names: readonly string[]) =>
       names.map((server) => ({ type, backend, server, ...options }));
     if (tables[backend]?.switchesAtOnce === true) {
@@ -83,12 +84,13 @@ export function formatHaproxyCommand(command: HaproxyCommand): string {
   if (command.type === 'stay') return 'del acl #1 yes';
   if (command.type === 'point-backup') {
     const { backend, to } = command;
-    return `set server ${backend}/${dummyServerName} addr ${to.ip} port ${to.port}`;
+    const address = `addr ${to.ip} port ${to.port}`;
+    return backupServerNames.map((name) => `set server ${backend}/${name} ${address}`).join(';');
   }
-  const { type, backend, server, isUnobserved } = command;
+  const { type, backend, server, isCustom = false } = command;
   if (type !== 'add') return `${type} server ${backend}/${server}`;
-  const add = `add server ${backend}/${server} ${serverArguments(server, !isUnobserved, poolDefaults)}`;
-  const check = isUnobserved ? '' : `;enable health ${backend}/${server}`;
+  const add = `add server ${backend}/${server} ${serverArguments(server, isCustom, poolDefaults)}`;
+  const check = isCustom ? '' : `;enable health ${backend}/${server}`;
   // The second command has an effect only if another server has that id. With sticky sessions,
   // HAProxy 2.6 gives a new server its cookie only after the third.
   return `${add} id ${serverIdOf(server)};${add};enable dynamic-cookie backend ${backend}${check}`;
@@ -109,7 +111,7 @@ export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
   for (const [, backend = '', server = '', ip = '', adminState, port] of rows) {
     if (server === dummyServerName)
       backupAddresses.set(backend, backendServerName({ ip, port: Number(port) }));
-    if (server !== dummyServerName && !/^(?:h2c-)?[\da-f:.]+:\d+$/.test(server)) continue;
+    if (!/^(?:h2c-)?(?:hold|[\da-f:.]+:\d+)$/.test(server)) continue;
     const servers = backends.get(backend) ?? new Map<string, boolean>();
     // The lowest bit of srv_admin_state stands for maintenance.
     backends.set(backend, servers.set(server, Number(adminState) % 2 === 0));

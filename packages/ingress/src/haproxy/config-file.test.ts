@@ -67,7 +67,7 @@ test('an old server is disabled only once the new one is enabled', () => {
     );
   };
   const server = `server ${backend}/10.0.0.1:81`;
-  const options = serverArguments('10.0.0.1:81', true);
+  const options = serverArguments('10.0.0.1:81', false);
   expect(options).toMatch(/^10.0.0.1:81 weight 100 check /);
   const add = `add ${server} ${options} pool-max-conn -1 pool-purge-delay 5s`;
   expect(commandsFor({})).toEqual([

@@ -12,13 +12,13 @@ import { forwardedHeaderLines, networkAclLines, trustedConnectionLines } from '.
 import {
   backendNameOf,
   backendServerName,
-  dummyServerName,
+  backupServerNames,
   enabledServerNames,
+  h2cBackupName,
   h2cServerOptions,
   refusingAddress,
   serverArguments,
   serverIdOf,
-  serverWeight,
 } from './tables.ts';
 import type { BackendTable, BackendTables } from './tables.ts';
 
@@ -109,19 +109,20 @@ export function renderCrtList(structure: StaticProxyConfig): { file: string; tex
 }
 
 /**
- * Returns the backends whose directives define a health check. Their instances get no connection
- * check, because HAProxy would run the operator's check in its place, which they may never pass.
+ * Returns the backends whose directives have a health check or servers. Their instances keep
+ * HAProxy's defaults: it would run the operator's check in place of a connection check, and their
+ * weight would change the share of the operator's servers.
  */
-export function unobservedBackends({ hosts, directives }: StaticProxyConfig): string[] {
+export function customBackends({ hosts, directives }: StaticProxyConfig): string[] {
   const names = new Set(
-    directives.filter(({ text = '' }) => ownCheck.test(text)).map(({ name }) => name),
+    directives.filter(({ text = '' }) => ownCheckOrServer.test(text)).map(({ name }) => name),
   );
   return hosts
     .filter(({ host }) => names.has(proxyCredentialPrefixes.directives + host))
     .flatMap(({ host, paths }) => paths.map(({ path }) => backendNameOf(routeKey({ host, path }))));
 }
 
-const ownCheck = /^[ \t]*option[ \t]+\S*(?:chk|check)(?:\s|$)/m;
+const ownCheckOrServer = /^[ \t]*(?:option[ \t]+\S*(?:chk|check)|server(?:-template)?)(?:\s|$)/m;
 
 function digest(text: string): string {
   return createHash('sha256').update(text).digest('hex').slice(0, 24);
@@ -393,7 +394,7 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
     certificate === null
       ? answer(503, 'This host has no certificate yet.')
       : 'http-request redirect scheme https code 308';
-  const isObserved = !ownCheck.test(directives);
+  const isCustom = ownCheckOrServer.test(directives);
   return paths.map((route) => {
     const { path, wasPlain = false, redirectTo = '', timeoutMs } = route;
     const isPlain = route.isPlain || (wasPlain && certificate === null);
@@ -411,11 +412,9 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
       timeoutMs !== undefined && `timeout server ${timeoutMs}ms`,
       ...(route.hasAffinity && !ownCookie.test(directives) ? affinity(name, isPlain) : []),
       // Without this, a check of a dead machine would hang for a whole interval.
-      isObserved && 'timeout check 1s',
-      ...serverLines(table, isObserved),
-      backupLine(table, route.hasAffinity === true || ownCookie.test(directives)),
-      // A server in the directives gets the same share as an instance.
-      directives && `default-server ${serverWeight}`,
+      !isCustom && 'timeout check 1s',
+      ...serverLines(table, isCustom),
+      ...backupLines(table, route.hasAffinity === true || ownCookie.test(directives)),
       directives && withDynamicCookie(directives, host),
     ]);
   });
@@ -435,23 +434,26 @@ function fairShare(limit: number): string[] {
   ];
 }
 
-function serverLines(table: BackendTable | undefined, isObserved: boolean): string[] {
-  const names = [...enabledServerNames(table)].filter((name) => name !== dummyServerName);
+function serverLines(table: BackendTable | undefined, isCustom: boolean): string[] {
+  const names = [...enabledServerNames(table)].filter((name) => !backupServerNames.includes(name));
   const ids = new Set<number>();
   return names.map((name) => {
     // HAProxy refuses a file in which an id repeats.
     const id = ids.size < ids.add(serverIdOf(name)).size ? ` id ${serverIdOf(name)}` : '';
-    return `server ${name} ${serverArguments(name, isObserved)}${id}`;
+    return `server ${name} ${serverArguments(name, isCustom)}${id}`;
   });
 }
 
-function backupLine(table: BackendTable | undefined, hasCookies: boolean): string {
+function backupLines(table: BackendTable | undefined, hasCookies: boolean): string[] {
   const address = backendServerName(table?.fallback ?? refusingAddress);
-  // No visitor may stick to the fallback. Clients drop the space, so this cookie never matches.
-  const cookie = hasCookies ? " cookie 'none '" : '';
-  const state = table?.holds === true ? '' : ' disabled';
-  // The address changes at run time, so no connection may be pooled.
-  return `server ${dummyServerName} ${address} backup pool-max-conn 0${cookie}${state}`;
+  const enabled = enabledServerNames(table);
+  return backupServerNames.map((name) => {
+    // The address changes at run time, so no connection may be pooled.
+    const options = name === h2cBackupName ? h2cServerOptions : 'pool-max-conn 0';
+    // No visitor may stick to the fallback. Clients drop the space, so this cookie never matches.
+    const cookie = hasCookies ? ` cookie '${name} '` : '';
+    return `server ${name} ${address} backup ${options}${cookie}${enabled.has(name) ? '' : ' disabled'}`;
+  });
 }
 
 function redirect(host: string, isPlain: boolean): string[] {

@@ -32,6 +32,12 @@ export const noBackendTimeoutMs = 60_000;
  */
 export const dummyServerName = 'hold';
 
+/** A server cannot change its protocol, so this one is enabled while the fallback speaks h2c. */
+export const h2cBackupName = 'h2c-hold';
+
+/** They have the same address, and HAProxy uses the first that is enabled. */
+export const backupServerNames = [h2cBackupName, dummyServerName];
+
 export const refusingAddress = { ip: '127.0.0.1', port: 1 };
 
 /** Names HAProxy's backend for a `routeKey`. The name does not depend on any other route. */
@@ -65,28 +71,26 @@ export function serverIdOf(name: string): number {
 /** An HTTP/2 connection must close with its last stream, or it would count as an open request. */
 export const h2cServerOptions = 'proto h2 pool-max-conn 0';
 
-/** With the default of 1, the hash ring of `balance source` is too coarse to spread clients evenly. */
-export const serverWeight = 'weight 100';
-
 /**
  * Makes HAProxy leave out a server that refuses connections, until it accepts one again. HAProxy
  * pauses between retries only if at most one server is left, so without this a request would use
- * up its retries at once, and never reach the backup server.
+ * up its retries at once, and never reach the backup server. With the default weight of 1, the
+ * hash ring of `balance source` is too coarse to spread clients evenly.
  */
-const observeOptions =
-  'check inter 60s fastinter 250ms downinter 250ms rise 1 observe layer4 error-limit 3 on-error mark-down';
+const usualOptions =
+  'weight 100 check inter 60s fastinter 250ms downinter 250ms rise 1 observe layer4 error-limit 3 on-error mark-down';
 
 /** Returns the address and the options that follow the name of a server in HAProxy. */
-export function serverArguments(name: string, isObserved: boolean, http1Options = ''): string {
+export function serverArguments(name: string, isCustom: boolean, http1Options = ''): string {
   const protocol = name.startsWith(h2cPrefix) ? h2cServerOptions : http1Options;
-  const words = [addressOfServerName(name), serverWeight, isObserved && observeOptions, protocol];
-  return words.filter(Boolean).join(' ');
+  return [addressOfServerName(name), !isCustom && usualOptions, protocol].filter(Boolean).join(' ');
 }
 
 /** Returns the names of the servers that have to be enabled, each of them once. */
 export function enabledServerNames(table: BackendTable | undefined): ReadonlySet<string> {
   if (table === undefined) return new Set();
   const names = new Set(table.servers.map(haproxyServerName));
+  if (table.fallback?.isH2c) names.add(h2cBackupName);
   return table.holds ? names.add(dummyServerName) : names;
 }
 
@@ -108,9 +112,7 @@ export function planBackendTables(
     const servers = activeBackends(copies).map(serverOf);
     found.set(backendNameOf(key), servers);
     const fallback = fallbackBackend(copies);
-    // The backup server speaks HTTP/1.1, and only a reload could change that.
-    if (fallback !== undefined && fallback.isH2c !== true)
-      fallbacks.set(backendNameOf(key), { fallback: serverOf(fallback) });
+    if (fallback !== undefined) fallbacks.set(backendNameOf(key), { fallback: serverOf(fallback) });
     if (copies.some(({ isStandby }) => isStandby)) switching.add(backendNameOf(key));
     if (servers.length === 0)
       awaited.set(backendNameOf(key), { awaited: copies.map(({ unit }) => unit).sort() });

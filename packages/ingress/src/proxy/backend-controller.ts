@@ -11,7 +11,7 @@ import {
 } from '../haproxy/tables.ts';
 import { withoutUnguardedServers } from '../haproxy/access-rules.ts';
 import { commandsToSyncServers } from '../haproxy/commands.ts';
-import { unobservedBackends } from '../haproxy/config-file.ts';
+import { customBackends } from '../haproxy/config-file.ts';
 import { keepServingRemovedPaths } from '../haproxy/renamed-backends.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
@@ -196,8 +196,8 @@ export class BackendController {
 
   #commandsFor(running: HaproxyRuntimeState): HaproxyCommand[] {
     const { structure, trial } = this.#state.stored;
-    const unobserved = new Set([structure, trial ?? structure].flatMap(unobservedBackends));
-    const commands = commandsToSyncServers(this.#tables, running, unobserved);
+    const custom = new Set([structure, trial ?? structure].flatMap(customBackends));
+    const commands = commandsToSyncServers(this.#tables, running, custom);
     const isLeaving = this.#state.unit?.isLeaving ?? running.isLeaving;
     if (isLeaving !== running.isLeaving) commands.push({ type: isLeaving ? 'leave' : 'stay' });
     return commands;

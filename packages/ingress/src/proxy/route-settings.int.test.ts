@@ -6,6 +6,7 @@ import * as http2 from 'node:http2';
 import { connect } from 'node:net';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { surgeNameOf } from '@muster/core';
 import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
 
@@ -266,6 +267,38 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(entry.host.reloads).toBe(0);
     session.destroy();
     for (const server of [old, next]) server.close();
+  });
+
+  test('an HTTP/2 instance takes over from its surge copy while musterd is away', async () => {
+    const [old, surge] = [await echoServer('old'), await echoServer('surge')];
+    await entry.start();
+    const routes = [
+      { host: 'a.test', path: '/', isPlain: true, port: old.port, isH2c: true as const },
+    ];
+    records.configuredCopy(surgeNameOf('web'), surge.port, { isH2c: true });
+    records.copy('web', old.port, [], { routes, isStandby: true });
+    await entry.until(() => records.ports.join() === String(surge.port));
+    const session = http2.connect(`http://${entry.address}:${entry.httpPort}`);
+    await entry.restartKeeper(async () => {
+      expect(await text(call(session).end())).toBe('surge');
+      surge.close();
+      expect(await text(call(session).end())).toBe('old');
+    });
+    expect(entry.host.reloads).toBe(0);
+    session.destroy();
+    old.close();
+  });
+
+  test('a server in the directives gets the share that its weight says', async () => {
+    const { port } = await entry.program('own');
+    records.set('route-haproxy.a.test', `server own 127.0.0.1:${port} weight 2`);
+    await entry.start();
+    await entry.loaded();
+    records.copy('later', (await entry.program('later')).port);
+    await entry.answers(a, 'later');
+    const answers = [];
+    for (let i = 0; i < 40; i += 1) answers.push(await entry.ask(a));
+    expect(Math.abs(answers.filter((each) => each === 'own').length - 20)).toBeLessThan(3);
   });
 
   test('a hanging application leaves connections to the others, and has its time limit', async () => {
