@@ -89,8 +89,8 @@ export function problemHandlers(context: ApiContext): HandlersOf<typeof problemO
 }
 
 /** Whether the problems stay the same while the snapshot does. */
-function isTimeless({ bundles, routes, proxies, states }: ClusterSnapshot): boolean {
-  if (bundles.size + routes.size + proxies.size > 0) return false;
+function isTimeless({ bundles, routes, proxies, states, maintenance }: ClusterSnapshot): boolean {
+  if (bundles.size + routes.size + proxies.size + maintenance.size > 0) return false;
   for (const copies of states.values()) {
     for (const state of copies.values()) if (conditionOf(state, null) === 'starting') return false;
   }

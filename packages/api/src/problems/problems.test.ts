@@ -112,6 +112,24 @@ describe('machines', () => {
     expect(await titles()).toEqual([`The update has stopped at ${idOf(1)}`]);
   });
 
+  test('a unit that a planned reboot stops is no problem until the machine is back', async () => {
+    made.report('db.service', { ...dead, result: 'success' });
+    made.reboot(1, 'rebooting');
+    expect(await problems()).toEqual([]);
+    made.reboot(1, 'checking');
+    expect(await problems()).toMatchObject([{ code: 'unit-ended' }]);
+  });
+
+  test('a planned reboot excuses a missing leader, but only for some minutes', async () => {
+    const { store } = made.api.cluster;
+    made.reboot(1, 'rebooting');
+    store.put('/muster/leader', '{');
+    expect(await titles()).not.toContain('There is no leader');
+    const key = `/muster/maintenance/${idOf(1)}`;
+    store.put(key, store.value(key)?.replace(/"since":\d+/, '"since":1') ?? '');
+    expect(await titles()).toContain('There is no leader');
+  });
+
   test('a unit that a drain stops before it starts elsewhere is no problem', async () => {
     await made.api.request('PUT', `/v1/machines/${idOf(2)}/drain`, { body: {} });
     made.leave('web@3.service');

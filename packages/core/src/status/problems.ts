@@ -42,6 +42,7 @@ import {
   findLostServerAddresses,
   findLowDisks,
   findStuckEtcdMaintenance,
+  shutsDownAsPlanned,
 } from './server-problems.ts';
 import { findLowDataDisks, findMissingInstances, findStalledStarts } from './service-problems.ts';
 import {
@@ -70,8 +71,9 @@ const finders = {
   'two-clusters': findDuplicateCluster,
   'server-down': findDownServers,
   'server-address': findLostServerAddresses,
-  'no-leader': ({ snapshot: { leader } }) =>
-    leader === null
+  'no-leader': (evidence) =>
+    evidence.snapshot.leader === null &&
+    ![...evidence.snapshot.maintenance.keys()].some((id) => shutsDownAsPlanned(evidence, id))
       ? [{ title: 'There is no leader', why: 'Units run on, but none is placed or moved.' }]
       : [],
   'limits-ignored': ({ snapshot: { leader, limits } }) => {
@@ -217,7 +219,9 @@ interface ClusterProblem extends Omit<ProblemFinding, 'subject' | 'causedBy'> {
 }
 
 /** Lists the current problems of the cluster, its machines, its units and its rollouts. */
-export function clusterProblemsOf(evidence: ProblemEvidence): ClusterProblem[] {
+export function clusterProblemsOf(all: ProblemEvidence): ClusterProblem[] {
+  const copies = all.copies.filter(({ machine }) => !shutsDownAsPlanned(all, machine));
+  const evidence = { ...all, copies };
   const problems: ClusterProblem[] = [];
   for (const [code, find] of Object.entries<ProblemFinder>(finders)) {
     if (isRestorePending(evidence.snapshot.restore) && hiddenInHold.has(code)) continue;

@@ -27,6 +27,16 @@ export function rebootsAsPlanned({ maintenance }: ClusterSnapshot, machine: stri
   return task.state === 'rebooting' || task.state === 'checking';
 }
 
+/** Only a leader can find that a reboot has failed, so without one it excuses nothing for longer. */
+const shutdownMs = 300_000;
+
+/** Whether a planned reboot is stopping the machine's units, and its leader if it has it. */
+export function shutsDownAsPlanned({ snapshot, now }: ProblemEvidence, machine: string): boolean {
+  const task = snapshot.maintenance.get(machine)?.task;
+  const isRecent = task?.state === 'rebooting' && now - task.since < shutdownMs;
+  return isRecent && rebootsAsPlanned(snapshot, machine);
+}
+
 /** Finds servers that are down, unless that is planned or reported as `server-address`. */
 export const findDownServers: ProblemFinder = (evidence) => {
   const { survey, snapshot } = evidence;
