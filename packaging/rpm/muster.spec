@@ -26,7 +26,7 @@ or "musterctl join".
 
 %install
 mkdir -p "%{buildroot}"
-cp -al "%{muster_tree}/usr" "%{buildroot}/"
+cp -al "%{muster_tree}/etc" "%{muster_tree}/usr" "%{buildroot}/"
 
 %post
 # The scripts are those of the .deb, and get dpkg's arguments. rpm passes the number of versions
@@ -44,6 +44,7 @@ if [ "$1" -gt 0 ]; then set -- upgrade; else set -- remove; fi
 
 %files
 %defattr(-,root,root,-)
+%config(noreplace) /etc/needrestart/conf.d/muster-units.conf
 /usr/bin/*
 /usr/lib/muster
 /usr/libexec/muster

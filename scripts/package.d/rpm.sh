@@ -7,6 +7,7 @@ make_rpm() {
   if ((FAST)); then level=1; fi
   make_tree "$top/tree"
   arrange_for_rpm "$top/tree/usr"
+  put "$top/tree/etc/needrestart/conf.d/muster-units.conf" <packaging/needrestart.conf
   for script in postinst prerm postrm; do
     sed '1d; s/%/%%/g' "packaging/debian/$script" | put "$top/scripts/$script"
   done

@@ -53,6 +53,9 @@ export async function withMusterdStopped<T>(setup: Setup, change: () => Promise<
   });
 }
 
+/** The .deb and the RPM install this file. */
+const needrestartRules = '/etc/needrestart/conf.d/muster-units.conf';
+
 /** Starts musterd now and at each boot, and waits until the machine is present. */
 export async function startMusterd(setup: Setup, { role, etcd }: Membership): Promise<void> {
   const { config, facts, step } = setup;
@@ -65,6 +68,10 @@ export async function startMusterd(setup: Setup, { role, etcd }: Membership): Pr
   const warning = hasEtcd ? untestedEtcdWarning(await installedEtcdVersion()) : null;
   if (warning !== null) setup.note(`warning: ${warning}`);
   for (const each of await readSystemWarnings()) setup.note(`warning: ${each}`);
+  if (existsSync('/etc/needrestart/needrestart.conf') && !existsSync(needrestartRules))
+    setup.note(
+      `warning: needrestart may restart etcd and units on all machines at once: copy muster's packaging/needrestart.conf to ${needrestartRules}`,
+    );
   await systemctl('enable', ...units);
   step('starting musterd');
   const client = localApiClient(setup);
