@@ -54,11 +54,7 @@ const filesEveryMs = 30_000;
 const maxRestMs = 50;
 
 export interface AgentOptions
-  extends
-    AutoPortOptions,
-    ProviderOptions,
-    ClientDrainOptions,
-    Pick<UpHistoryOptions, 'upHistoryStore'> {
+  extends AutoPortOptions, ProviderOptions, ClientDrainOptions, UpHistoryOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
   readonly prober: Prober;

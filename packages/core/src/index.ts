@@ -209,12 +209,7 @@ export type {
   ClusterSnapshot,
   ClusterView,
 } from './interfaces/cluster-view.ts';
-export type {
-  ContainerRuntime,
-  PulledImage,
-  PulledImageStore,
-  QuadletSource,
-} from './interfaces/containers.ts';
+export type { ContainerRuntime, QuadletSource } from './interfaces/containers.ts';
 export type { RunningContainer } from './model/unit-state.ts';
 export type {
   CredentialRegistry,
@@ -468,6 +463,7 @@ export {
   failureStatusText,
   describeFlapping,
 } from './status/failure-phrases.ts';
+export { unkeptVolumesOf } from './status/container-problems.ts';
 export { stalledStartMs } from './status/service-problems.ts';
 export { mergeTimerHistory } from './status/timer-history.ts';
 export { hostsFileLines } from './names/hosts-lines.ts';
@@ -505,7 +501,6 @@ export {
   previousDataOwners,
 } from './projects/renamed-units.ts';
 export { environmentVariables, isFileOfEnvironment } from './projects/environment-variables.ts';
-export { jobRunsOfProject } from './projects/recorded-jobs.ts';
 export { findRolloutBlockers } from './projects/rollout-blockers.ts';
 export { unitsWaitingForOrder } from './projects/rollout-order.ts';
 export { rolloutScope } from './projects/rollout-scope.ts';

@@ -2,7 +2,7 @@
 
 export type { RouteCertificateStore } from './interfaces/certificate-store.ts';
 export type { ProxyRegistry } from './interfaces/proxy-registry.ts';
-export type { LastAutoPortStore, AutoPortFiles } from './interfaces/unit-ports.ts';
+export type { NumberMapStore, AutoPortFiles } from './interfaces/unit-ports.ts';
 export { isProxyCredential, proxyCredentialPrefixes } from './model/credential.ts';
 export {
   autoPort,

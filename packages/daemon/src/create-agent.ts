@@ -4,7 +4,7 @@ import { Agent, AddressRecordWatcher } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
-import { PulledImagesFile, UnitNumbersFile } from '@muster/host';
+import { NumberMapFile } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
 import {
   createCredentialController,
@@ -85,7 +85,8 @@ function assembleAgent(
   const openView = () => registry.units.cluster();
   const retirement = new DisabledAgentEvictor({ ...shared, openView, systemd, checkpoints });
   const local = { manager: config.agent.manager, env, directory: config.runtime };
-  const cleanup = { store: new PulledImagesFile(config.state, log), openView, clock, log };
+  const store = new NumberMapFile(join(config.state, 'images.json'), log);
+  const cleanup = { store, openView, clock, log };
   const containers = new Podman({ ...local, cleanup });
   const address = (): string | null => running.machine.address;
   const prober = new UnitHealthProber({ ...local, address, clock, log });
@@ -95,8 +96,8 @@ function assembleAgent(
     unitHost: openBundleMountHost(context),
     hostClash: createConfinementCheck(context, isolation),
     prober,
-    portStore: new UnitNumbersFile(join(config.state, 'ports.json'), log),
-    upHistoryStore: new UnitNumbersFile(join(config.state, 'up.json'), log),
+    portStore: new NumberMapFile(join(config.state, 'ports.json'), log),
+    upHistoryStore: new NumberMapFile(join(config.state, 'up.json'), log),
     bundles: files.bundles,
     proxy: createProxyController(context, credentialFetcher(config, registry)),
     credentials: createCredentialController(context, { kept: keptFiles, runs: runner, log }),
@@ -174,7 +175,7 @@ async function runAgent(
     updates?.run(linkSignals([signal, loops.signal]).signal),
   ]);
   // A stop of musterd does not wait for this.
-  void parts.containers.removeUnusedImages(loops.signal);
+  void parts.containers.pulled?.run(loops.signal);
   await Promise.race([work, retirement.run(signal)]);
 
   runner.hangUp();

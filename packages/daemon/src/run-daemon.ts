@@ -32,7 +32,7 @@ import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, DaemonOptions } from './daemon-context.ts';
 import { openEtcdRegistry } from './open-store.ts';
 import { handleConfigReloads } from './serve-reloads.ts';
-import { publishMachineChanges, watchMachineProblems, watchUnitData } from './watch-machine.ts';
+import { publishMachineChanges, watchMachineProblems } from './watch-machine.ts';
 
 interface Services extends ApiComponents {
   readonly api: DaemonApi;
@@ -172,8 +172,7 @@ async function runLoops(
     names.run(stop),
     services.isolation?.run(updateMachine, stop),
     files.run(updateMachine, stop),
-    watchMachineProblems(context, { ...services, updateMachine }, stop),
-    agent && watchUnitData(context, agent.agent, updateMachine, stop),
+    watchMachineProblems(context, { ...services, agent: agent?.agent, updateMachine }, stop),
     agent?.run(stop),
     notes?.run(stop),
     member?.run(offlineStart, stop),

@@ -20,13 +20,14 @@ import type { DaemonContext } from './daemon-context.ts';
 
 interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
   readonly api: DaemonApi;
+  readonly agent: Pick<Agent, 'unitData'> | undefined;
   readonly updateMachine: MachineRecordUpdater;
 }
 
 /** Publishes problems with this machine's disks, clock and address, until the signal aborts. */
 export async function watchMachineProblems(
   { running, registry, knownStore, leaseStore, status, clock, log }: DaemonContext,
-  { api, member, health, updateMachine }: WatchOptions,
+  { api, agent, member, health, updateMachine }: WatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const disks = {
@@ -56,7 +57,12 @@ export async function watchMachineProblems(
     onStep: () => member?.checkCertificates(),
     onSkew: (clockSkew: MachineSelfReport['clockSkew']) => updateMachine({ clockSkew }),
   };
+  const data = {
+    unitData: () => agent?.unitData() ?? new Map(),
+    onChange: (lowDataDisks: MachineSelfReport['lowDataDisks']) => updateMachine({ lowDataDisks }),
+  };
   const watches = [
+    watchDataDisks({ ...data, clock, log }, signal),
     watchDiskWritable({ ...disks, clock, log }, signal),
     watchClockSkew({ ...time, clock, log }, signal),
   ];
@@ -78,23 +84,6 @@ export async function watchMachineProblems(
   }
   // A hanging disk or etcd must not delay musterd's stop.
   await Promise.race([...watches, untilAborted(signal)]);
-}
-
-/** Publishes nearly full file systems under the data of units, until the signal aborts. */
-export function watchUnitData(
-  { clock, log }: DaemonContext,
-  agent: Pick<Agent, 'unitData'>,
-  updateMachine: MachineRecordUpdater,
-  signal: AbortSignal,
-): Promise<unknown> {
-  const unitData = () => agent.unitData();
-  const onChange = (lowDataDisks: MachineSelfReport['lowDataDisks']) =>
-    updateMachine({ lowDataDisks });
-  // A hanging disk must not delay musterd's stop.
-  return Promise.race([
-    watchDataDisks({ unitData, onChange, clock, log }, signal),
-    untilAborted(signal),
-  ]);
 }
 
 /** Publishes changes of this machine's address, host name and programs, until the signal aborts. */

@@ -71,7 +71,6 @@ export { KeptUnitsFile } from './state-files/kept-units-file.ts';
 export { MachineLeaseFile } from './state-files/lease-file.ts';
 export { writeMembership } from './state-files/membership-file.ts';
 export { isDiskFullError } from './state-files/disk-full.ts';
-export { PulledImagesFile } from './state-files/pulled-images-file.ts';
-export { UnitNumbersFile } from './state-files/unit-numbers-file.ts';
+export { NumberMapFile } from './state-files/number-map-file.ts';
 export { isJsonObject, StateFile, StateFileDamagedError } from './state-files/state-file.ts';
 export { EtcdIdentityFile } from './state-files/store-identity-file.ts';

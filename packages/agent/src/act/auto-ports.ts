@@ -4,7 +4,7 @@ import type { ClockAndLog, LoadedUnit, Prober, Systemd } from '@muster/core';
 import { formatPortSpan } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import { autoPort, autoPortRange } from '@muster/core/routes';
-import type { LastAutoPortStore } from '@muster/core/routes';
+import type { NumberMapStore } from '@muster/core/routes';
 import {
   chooseAutoPort,
   chooseProjectPort,
@@ -22,7 +22,7 @@ import type { CheckpointCache } from './checkpoints.ts';
 export interface AutoPortOptions extends ClockAndLog {
   readonly systemd: Pick<Systemd, 'ports' | 'findUnits' | 'runs'>;
   /** Remembers the ports across reboots. Without it, they are chosen anew after each boot. */
-  readonly portStore?: LastAutoPortStore | undefined;
+  readonly portStore?: NumberMapStore | undefined;
 }
 
 interface Pass {

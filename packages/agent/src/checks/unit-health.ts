@@ -38,11 +38,7 @@ import { UpHistory } from './up-history.ts';
 import type { UpHistoryOptions } from './up-history.ts';
 
 export interface HealthMonitorOptions
-  extends
-    ProbeLoopsOptions,
-    BundleMountOptions,
-    ContainerInspectorOptions,
-    Pick<UpHistoryOptions, 'upHistoryStore'> {
+  extends ProbeLoopsOptions, BundleMountOptions, ContainerInspectorOptions, UpHistoryOptions {
   readonly systemd: Pick<Systemd, 'runTimes' | 'pastRun' | 'fenced' | 'isStopping'>;
 }
 

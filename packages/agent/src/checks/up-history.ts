@@ -1,17 +1,12 @@
 import { isActive, stalledStartMs } from '@muster/core';
-import type { HealthCheckState, Log } from '@muster/core';
+import type { ClockAndLog, HealthCheckState } from '@muster/core';
+import type { NumberMapStore } from '@muster/core/routes';
 import type { UnitInput } from '../decide/unit-task.ts';
 import type { RunningServiceFile } from './service-files.ts';
 
-export interface UpHistoryOptions {
+export interface UpHistoryOptions extends ClockAndLog {
   /** Stores the incarnation in which each unit was up. Without it, a restart forgets them. */
-  readonly upHistoryStore?:
-    | {
-        load(): Promise<ReadonlyMap<string, number>>;
-        save(incarnations: ReadonlyMap<string, number>): Promise<void>;
-      }
-    | undefined;
-  readonly log: Pick<Log, 'warn'>;
+  readonly upHistoryStore?: NumberMapStore | undefined;
 }
 
 /** Units stay in the history when they leave, since they may return. The oldest ones are dropped. */
@@ -36,7 +31,11 @@ export class UpHistory {
     check: HealthCheckState | undefined,
   ): Promise<boolean> {
     if (assignment === null || file === null || !mayStall(file)) return false;
-    const known = (this.#incarnations ??= new Map(await this.#load()));
+    const { upHistoryStore: store, log } = this.#options;
+    const warn = (err: unknown): undefined => {
+      log.warn({ err }, 'cannot keep the record of which units have been up');
+    };
+    const known = (this.#incarnations ??= new Map(await store?.load().catch(warn)));
     const wasUp = known.get(unit) === assignment.incarnation;
     if (!isActive(loaded) || (check !== undefined && check.status !== 'passing')) return wasUp;
     if (wasUp) return false;
@@ -44,19 +43,8 @@ export class UpHistory {
     known.set(unit, assignment.incarnation);
     for (const oldest of [...known.keys()].slice(0, -maxUnits)) known.delete(oldest);
     // A slow or full disk must not delay the report that the unit is up.
-    void this.#options.upHistoryStore?.save(known).catch((err: unknown) => this.#warn(err));
+    void store?.save(known).catch(warn);
     return false;
-  }
-
-  async #load(): Promise<ReadonlyMap<string, number> | undefined> {
-    return this.#options.upHistoryStore?.load().catch((err: unknown) => {
-      this.#warn(err);
-      return undefined;
-    });
-  }
-
-  #warn(err: unknown): void {
-    this.#options.log.warn({ err }, 'cannot keep the record of which units have been up');
   }
 }
 

@@ -39,7 +39,7 @@ export function decideProjectLimits(
   assertFeatureSupported(snapshot, request.connect == null ? 'limits' : 'isolation');
   if (stored === null && snapshot.projects.has(project)) {
     refuse(
-      `project ${project} exists, and its units are not confined: run "musterctl destroy --project ${project}", set the limits, and apply it again. If it has data in /var/lib/private/${project}, replace that directory with a copy (cp -a) before the apply, or its units will not start`,
+      `project ${project} exists, and its units are not confined: run "musterctl destroy --project ${project}", set the limits, and apply it again. If it has data in /var/lib/private/${project} without Sticky=yes, replace that directory with a copy (cp -a) before the apply, or its units will not start`,
     );
   }
   for (const name of allProjectLimits(snapshot).keys()) {

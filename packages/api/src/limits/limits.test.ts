@@ -56,21 +56,42 @@ async function rollOut(...units: object[]): Promise<void> {
   }
 }
 
-test('limits keep the time of their creation, and those of 0.3.0 get none', async () => {
-  const createdAt = clock.now();
-  await clock.advance(1000);
-  await set('shop', { units: 4 });
-  const stored = (await snapshot()).limits.get('shop');
-  expect(stored).toMatchObject({ units: 4, createdAt });
-  const { units } = fixture.cluster;
-  await units.projects.writeLimits({
-    project: 'shop',
-    limits: stored ? { ...stored, createdAt: undefined } : null,
-    expect: { limits: stored?.modRevision ?? 0, project: 0, lastClaim: await units.lastClaim() },
+describe("the time before which a directory is not the project's", () => {
+  const createdAtOf = async (project: string) => (await snapshot()).limits.get(project)?.createdAt;
+
+  test('is that of its first limits', async () => {
+    const createdAt = clock.now();
+    await clock.advance(1000);
+    await set('shop', { units: 4 });
+    expect((await snapshot()).limits.get('shop')).toMatchObject({ units: 4, createdAt });
   });
-  await set('shop', { units: 5 });
-  const old = (await snapshot()).limits.get('shop');
-  expect([old?.units, old?.createdAt]).toEqual([5, undefined]);
+
+  test.each([
+    ['shop-db', 77],
+    ['shop', 0],
+  ])('is added to limits of 0.3.0 by an apply, after StateDirectory=%s', async (path, time) => {
+    await rollOut(unit('shop-a', `StateDirectory=${path}`));
+    const stored = (await snapshot()).limits.get('shop');
+    const { units } = fixture.cluster;
+    const project = (await snapshot()).projects.get('shop')?.modRevision ?? 0;
+    await units.projects.writeLimits({
+      project: 'shop',
+      limits: stored ? { ...stored, createdAt: undefined, origin: { by: 'a', at: 77 } } : null,
+      expect: { limits: stored?.modRevision ?? 0, project, lastClaim: await units.lastClaim() },
+    });
+    expect(await createdAtOf('shop')).toBeUndefined();
+    const next = [unit('shop-a', 'StateDirectory=shop\nUMask=077')];
+    expect(await apply({ units: next })).toMatchObject({ number: 2 });
+    expect((await snapshot()).limits.get('shop')).toMatchObject({ ...quota, createdAt: time });
+  });
+
+  test("is 0 if the project's own sticky unit has left that directory", async () => {
+    const pin = { machine: here, project: 'blog', data: ['/var/lib/blog', '/var/lib/wiki'] };
+    fixture.cluster.store.put('/muster/home/blog.service', JSON.stringify(pin));
+    await clock.advance(1000);
+    for (const project of ['blog', 'wiki']) await set(project, quota);
+    expect([await createdAtOf('blog'), await createdAtOf('wiki')]).toEqual([0, clock.now()]);
+  });
 });
 
 test('a plan shows the sandbox only when it changes, and systemd sees only confined texts', async () => {

@@ -1,6 +1,8 @@
-import { ConflictError, shortList } from '@muster/core';
+import { ConflictError, shortList, tryParseUnitFile } from '@muster/core';
 import type { AccessRegistry, ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { unitOwnedDirectories } from '@muster/core/confinement';
 import type { ProjectLimitsWrite } from '@muster/core/confinement';
+import { isRestorePending } from '@muster/core/recovery';
 import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { shortTokenId } from '@muster/trust';
 import type { WriteContext } from '../http/context.ts';
@@ -20,9 +22,38 @@ export function setLimits(
 ): Promise<LimitsWrittenBody> {
   return write(units, project, (snapshot) => {
     const { limits, warnings } = decideProjectLimits(snapshot, project, request);
-    const { createdAt } = snapshot.limits.get(project) ?? { createdAt: clock.now() };
+    const stored = snapshot.limits.get(project);
+    const createdAt =
+      stored?.createdAt ?? leftoverTime(snapshot, project, stored?.origin.at ?? clock.now());
     return { limits: { ...limits, origin, createdAt }, warnings };
   });
+}
+
+/** Gives limits that 0.3.0 wrote their `createdAt`, before an apply can name another directory. */
+export async function dateOlderLimits(units: UnitRegistry, project: string): Promise<void> {
+  const { limits, restore } = (await units.cluster()).snapshot();
+  const isDue = limits.has(project) && limits.get(project)?.createdAt === undefined;
+  if (!isDue || isRestorePending(restore)) return;
+  await write(units, project, (snapshot) => {
+    const stored = snapshot.limits.get(project);
+    if (stored === undefined)
+      throw new ConflictError(`the limits of ${project} are gone, try again`);
+    const createdAt = stored.createdAt ?? leftoverTime(snapshot, project, stored.origin.at ?? 0);
+    return { limits: { ...stored, createdAt }, warnings: [] };
+  });
+}
+
+/** Returns `time`, or 0 if the project has used a directory with its bare name, which is its own. */
+function leftoverTime(snapshot: ClusterSnapshot, project: string, time: number): number {
+  const { projectRevisions, files, pins } = snapshot;
+  const named = [...(projectRevisions.get(project)?.values() ?? [])]
+    .flatMap(({ units }) => [...units])
+    .flatMap(([name, { hash }]) =>
+      unitOwnedDirectories(name, tryParseUnitFile(files.get(hash)) ?? { options: [] }),
+    );
+  const left = [...pins.values()].flatMap((pin) => (pin.project === project && pin.data) || []);
+  const bare = new RegExp(`^/var/\\w+/${project}(?![\\w.-])`);
+  return [...named, ...left].some((path) => bare.test(path)) ? 0 : time;
 }
 
 /** Refuses if the project has deployers. One that is added concurrently cannot apply anyway. */

@@ -31,6 +31,7 @@ import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { dateOlderLimits } from '../limits/write-limits.ts';
 import { withRouteHostClaim } from '../routes/claim-hosts.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import { CachingUnitFileParser } from '../units/check-requests.ts';
@@ -40,7 +41,7 @@ import { hasUnitsOf, wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
 import { planWarningFinder } from './plan-warnings.ts';
-import { reasonsToRefuseApply } from './refusals.ts';
+import { containerCheckOfRevision, reasonsToRefuseApply } from './refusals.ts';
 import { hashPlanActions, describeUnitChanges } from './unit-changes.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
@@ -155,6 +156,7 @@ export async function applyProject(
   merged: MergedAssetBundles | null = new Map(),
 ): Promise<ProjectAppliedBody> {
   const { units, budget } = writer;
+  await dateOlderLimits(units, name);
   let asked = request;
   // The leader writes the project twice for each revision, so conflicts are normal here.
   const body = await retryOnConflict(async () => {
@@ -218,9 +220,8 @@ function switchTo(
   draft: RevisionDraft,
 ): Promise<Revision | null> {
   if (change.revision === null) return units.projects.switchTo(change);
-  return withRouteHostClaim(units, routeCheckInputOfRevision(draft), (claim) =>
-    units.projects.switchTo(change, claim),
-  );
+  const input = { ...routeCheckInputOfRevision(draft), check: containerCheckOfRevision(draft) };
+  return withRouteHostClaim(units, input, (claim) => units.projects.switchTo(change, claim));
 }
 
 /** Returns a snapshot that includes the project's last apply, even one through another musterd. */

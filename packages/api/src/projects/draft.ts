@@ -14,7 +14,7 @@ import { olderVersionProblem } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
 import { projectLimitsOf } from '../limits/decide-limits.ts';
 import type { CachingUnitFileParser } from '../units/check-requests.ts';
-import { isEnvironmentWithoutData } from './destroy-effects.ts';
+import { isEnvironmentWithoutData } from './environment-data.ts';
 import { withKeptAssets } from './kept-assets.ts';
 import type { ContentWithAssets } from './kept-assets.ts';
 import { isDestroyedInHold, nextRevision } from './next-revision.ts';

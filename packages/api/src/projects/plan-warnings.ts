@@ -1,13 +1,13 @@
-import { isHolder, templateOrName, unitFactsIn } from '@muster/core';
+import { isHolder, templateOrName, unitFactsIn, unkeptVolumesOf } from '@muster/core';
 import { confinementWarnings } from '@muster/core/confinement';
 import { bundleDigestsBySource } from '@muster/core/files';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
+import { unitsByCredential } from '../credentials/credential-uses.ts';
 import { machinesWithBundle } from '../files/holders.ts';
 import { lostRouteWarnings, routeWarnings } from '../routes/route-warnings.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import { destroyedDataWarning, stickyRemovedWarnings } from '../units/sticky-files.ts';
 import { unmatchedMachineOfWarnings } from '../units/unmatched-peers.ts';
-import { destroyedProjectWarner } from './destroy-effects.ts';
 import type { RevisionDraft } from './draft.ts';
 import { sharedDataDirWarner } from './shared-data.ts';
 
@@ -55,9 +55,10 @@ export function planWarningFinder(
     draft.limits === null
       ? []
       : confinementWarnings(given.get(unit) ?? given.get(templateOrName(unit)));
-  const ofDestroy = destroyedProjectWarner(draft);
+  const ofDestroy = draft.request.destroy === true ? destroyedProjectWarner(draft) : () => [];
   return (change) => [
     ...ofData(change),
+    ...deletedVolumeWarnings(draft, change),
     ...ofDestroy(change.unit),
     ...(hashes.has(change.unit) ? ofSharedData(change.unit) : []),
     ...(peers.get(change.unit) ?? []),
@@ -67,5 +68,30 @@ export function planWarningFinder(
     ...[wanted.assetWarnings.get(templateOrName(change.unit)) ?? []].flat(),
     ...[ofRoutes.get(change.unit) ?? []].flat(),
     ...(ofLostRoutes.get(change.unit) ?? []),
+  ];
+}
+
+function deletedVolumeWarnings({ snapshot }: RevisionDraft, change: PlannedUnitChangeBody) {
+  if (!change.isRestarted && change.to === 'launched') return [];
+  const copies = [...(snapshot.states.get(change.unit)?.values() ?? [])];
+  const paths = new Set(copies.flatMap((state) => unkeptVolumesOf(snapshot, state)));
+  const remedy = 'which no mount covers: copy them out first (podman cp)';
+  return [...paths].map((path) => `its stop deletes the data in ${path}, ${remedy}`);
+}
+
+/** Returns a function that says what becomes of a unit's secrets and runs when its project ends. */
+function destroyedProjectWarner({ snapshot, destroyed, next }: RevisionDraft) {
+  const gone = new Set(destroyed);
+  const unused = [...unitsByCredential(snapshot)].filter(
+    ([name, users]) => snapshot.credentials.has(name) && [...users].every((each) => gone.has(each)),
+  );
+  const ofRuns = next.forgetsRuns
+    ? 'its runs are forgotten, so it runs again if the project is created again'
+    : 'its runs are remembered, so a version that has run is skipped if the project is created again; --forget-runs changes that';
+  return (unit: string): string[] => [
+    ...unused
+      .filter(([, users]) => users.has(unit))
+      .map(([name]) => `the secret ${name} stays: musterctl credential remove ${name}`),
+    ...(snapshot.runs.has(unit) ? [ofRuns] : []),
   ];
 }

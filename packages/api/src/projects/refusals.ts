@@ -20,7 +20,7 @@ import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
 import { isClaimedByProject } from './next-revision.ts';
 import type { RolloutForecast } from './placements.ts';
-import { containerRefusals } from '../units/container-refusals.ts';
+import { containerCheck } from '../units/container-refusals.ts';
 import { onceOptionProblem } from '../units/once-files.ts';
 import { pinnedMachineName } from '../units/sticky-files.ts';
 import { unitFilesInUse, withLastHealthyVersions } from '../limits/live-files.ts';
@@ -44,7 +44,7 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(strandedRenamedUnits(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
-    ...unsafeContainers(draft),
+    ...(containerCheckOfRevision(draft)?.(draft.snapshot) ?? []),
     ...(draft.next.isNeeded
       ? decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals
       : []),
@@ -79,15 +79,15 @@ function newTypos({ snapshot, due, wanted, request }: RevisionDraft): string[] {
   });
 }
 
-function unsafeContainers(draft: RevisionDraft): string[] {
-  const { snapshot, project, due, wanted, next, request } = draft;
-  if (request.force === true || !next.isNeeded) return [];
+export function containerCheckOfRevision(draft: RevisionDraft): ReturnType<typeof containerCheck> {
+  const { project, due, wanted, next, request } = draft;
+  if (request.force === true || !next.isNeeded) return undefined;
   const written = due
     .filter(({ current, hash }) => current?.hash !== hash)
     .map(({ name, hash, desiredState }) => {
       return { name, desiredState, project: project.name, text: wanted.files.get(hash) ?? '' };
     });
-  return containerRefusals(snapshot, written, next.units, { isUndo: request.undo !== undefined });
+  return containerCheck(written, next.units, request.undo !== undefined);
 }
 
 function typosIn(text: string | undefined): string[] {

@@ -103,9 +103,13 @@ export function renderRollout(
 
 /** Whether the leader is to undo a project's current revision if a unit fails. */
 export function isUndoneOnFailure(
-  snapshot: ClusterSnapshot,
+  snapshot: Pick<ClusterSnapshot, 'restore' | 'machines' | 'leader'>,
   project: Project,
-  { isAtomic, number, createRevision }: ProjectRevision,
+  {
+    isAtomic,
+    number,
+    createRevision,
+  }: Pick<ProjectRevision, 'isAtomic' | 'number' | 'createRevision'>,
 ): boolean {
   if (isAtomic !== true || isRolledOut(project) || project.notUndone?.number === number)
     return false;

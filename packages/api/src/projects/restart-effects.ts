@@ -2,6 +2,7 @@ import {
   groupBy,
   isActive,
   parseUnitName,
+  shortList,
   splitEmbedded,
   unitFactsIn,
   unquote,
@@ -9,36 +10,33 @@ import {
 import type { ClusterSnapshot, UnitFile } from '@muster/core';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 
-/** Adds the running units that systemd restarts along with a unit, as for `Requires=`. */
+/** Warns of the running units that systemd restarts along with a unit, as for `Requires=`. */
 export function withRestartedDependents(
   snapshot: ClusterSnapshot,
-  changes: readonly PlannedUnitChangeBody[],
+  changes: PlannedUnitChangeBody[],
 ): PlannedUnitChangeBody[] {
-  if (!changes.some(({ isRestarted }) => isRestarted)) return [...changes];
+  if (!changes.some(({ isRestarted }) => isRestarted)) return changes;
   const copiesOf = (unit: string) =>
     [...(snapshot.states.get(unit)?.values() ?? [])].filter(isActive);
   const bindings = [...snapshot.states.keys()]
     .flatMap(copiesOf)
-    .flatMap(({ unit, hash, machine }) =>
-      unitFactsIn(snapshot, unit, hash).restartedBy.map((by) => ({
-        unit,
-        key: `${machine} ${by}`,
-      })),
+    .flatMap((copy) =>
+      unitFactsIn(snapshot, copy.unit, copy.hash).restartedBy.map((by) => ({ ...copy, by })),
     );
-  const bound = groupBy(bindings, ({ key }) => key);
+  const bound = groupBy(bindings, ({ machine, by }) => `${machine} ${by}`);
   const listed = new Set(
     changes.filter(({ isRestarted, to }) => isRestarted || to === null).map(({ unit }) => unit),
   );
-  const dependentsOn = (machine: string, first: string): string[] => {
-    const reached = new Set([first]);
-    for (const name of reached)
-      for (const { unit } of bound.get(`${machine} ${name}`) ?? []) reached.add(unit);
-    return [...reached].filter((unit) => !listed.has(unit));
-  };
   return changes.map((change) => {
-    if (!change.isRestarted) return change;
-    const all = copiesOf(change.unit).flatMap(({ machine }) => dependentsOn(machine, change.unit));
-    return all.length === 0 ? change : { ...change, dependents: [...new Set(all)].sort() };
+    const all = (change.isRestarted ? copiesOf(change.unit) : []).flatMap(({ machine }) => {
+      const reached = new Set([change.unit]);
+      for (const name of reached)
+        for (const { unit } of bound.get(`${machine} ${name}`) ?? []) reached.add(unit);
+      return [...reached].filter((unit) => !listed.has(unit));
+    });
+    if (all.length === 0) return change;
+    const warning = `systemd also restarts ${shortList([...new Set(all)].sort(), 20)}, because of Requires= or a similar option`;
+    return { ...change, warnings: [...change.warnings, warning] };
   });
 }
 
@@ -57,15 +55,9 @@ export function unappliedQuadletWarnings(before: UnitFile, after: UnitFile): str
 }
 
 function podmanObject(fileName: string, { options }: UnitFile) {
-  const own = options.filter(
-    ({ section, value }) => /^(?:Network|Volume)$/.test(section) && value !== '',
-  );
+  const own = options.filter(({ section, value }) => /^(?:Network|Volume)$/.test(section) && value);
   const given = own.findLast(({ section, name }) => name === `${section}Name`)?.value;
-  return {
-    name: unquote(given ?? `systemd-${parseUnitName(fileName).stem}`),
-    settings: own
-      .map(({ name, value }) => `${name}=${value}`)
-      .sort()
-      .join('\n'),
-  };
+  const name = unquote(given ?? `systemd-${parseUnitName(fileName).stem}`);
+  const lines = own.map((option) => `${option.name}=${option.value}`);
+  return { name, settings: lines.sort().join('\n') };
 }

@@ -126,6 +126,26 @@ test('claims of different hosts at the same time all succeed', async () => {
   expect([routes.size, units.size]).toEqual([22, 22]);
 });
 
+test.each([
+  ['Volume=data:/data', 'volume data'],
+  ['ContainerName=db', 'container name db'],
+])('of two simultaneous changes with %s, the second is refused', async (line, what) => {
+  const container = (name: string, end: string) =>
+    unit(name, `[Container]\nImage=a.test/db:1\n${line.replace(/=\w+/, `$&${end}`)}\n`);
+  const rival = (name: string, end: string) =>
+    other.applyProject(name, { units: [container(name, end)] });
+  overtake(() => rival('one', '1'));
+  await expect(client.writeUnits([container('a', '1')])).rejects.toThrow(`${what}1, like one`);
+  const { projects } = fixture.cluster.units;
+  const switchTo = projects.switchTo.bind(projects);
+  jest.spyOn(projects, 'switchTo').mockImplementationOnce(async (...args) => {
+    await rival('two', '2');
+    return switchTo(...args);
+  });
+  const applied = client.applyProject('b', { units: [container('b', '2')] });
+  await expect(applied).rejects.toThrow(`${what}2, like two`);
+});
+
 test('a host is free when no copy has it, and keeps what the leader has written', async () => {
   await start('a', shop);
   await fixture.cluster.assign('a.service', here);

@@ -24,7 +24,8 @@ export async function prepareRouteHostClaim(
   const [view, lastClaim] = await Promise.all([registry.cluster(), registry.lastClaim()]);
   const snapshot = await view.atLeast(Math.max(1, lastClaim), viewCatchUpTimeoutMs);
   const { owners, refusals } = decideRouteHostClaim(snapshot, change);
-  if (refusals[0] !== undefined) throw new HttpError(409, 'refused', refusals[0]);
+  const refusal = refusals[0] ?? change.check?.(snapshot)[0];
+  if (refusal !== undefined) throw new HttpError(409, 'refused', refusal);
   // Check the limits again. If they change later still, the write fails on `last-claim`.
   for (const { name, project, facts } of change.units) {
     const trespass = findPortOrDomainViolation(snapshot.limits, facts);
@@ -44,7 +45,7 @@ export function withRouteHostClaim<T>(
   change: RouteCheckInput,
   write: (claim?: RouteClaimWrite) => Promise<T | null>,
 ): Promise<T | null> {
-  if (!hasRouteOrProxyUnit(change)) return write();
+  if (!change.check && !hasRouteOrProxyUnit(change)) return write();
   let tried: Revision | null = null;
   const attempt = async (): Promise<{ readonly written: T | null } | null> => {
     const claim = await prepareRouteHostClaim(registry, change);
@@ -67,14 +68,19 @@ export async function writeUnitsClaimingDomains(
   registry: UnitRegistry,
   writes: readonly UnitWrite[],
   fresh: readonly UnitWrite[],
+  check?: RouteCheckInput['check'],
 ): Promise<readonly UnitWriteResult[]> {
   const written = new Map<UnitWrite, UnitWriteResult>();
-  await withRouteHostClaim(registry, routeCheckInputOfWrites(fresh), async (claim) => {
-    const left = writes.filter((write) => !written.has(write));
-    const results = await registry.write(left, claim);
-    for (const [i, write] of left.entries())
-      if (results[i]?.type === 'written') written.set(write, results[i]);
-    return written.size === writes.length ? written : null;
-  });
+  await withRouteHostClaim(
+    registry,
+    { ...routeCheckInputOfWrites(fresh), check },
+    async (claim) => {
+      const left = writes.filter((write) => !written.has(write));
+      const results = await registry.write(left, claim);
+      for (const [i, write] of left.entries())
+        if (results[i]?.type === 'written') written.set(write, results[i]);
+      return written.size === writes.length ? written : null;
+    },
+  );
   return writes.map((write) => written.get(write) ?? { type: 'conflict' });
 }

@@ -1,5 +1,11 @@
 import { unitFactsOf, unitFactsIn } from '@muster/core';
-import type { DesiredState, DueUnitWrite, UnitFacts, UnitWrite } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  DesiredState,
+  DueUnitWrite,
+  UnitFacts,
+  UnitWrite,
+} from '@muster/core';
 
 /** A unit as it is about to be stored. */
 export interface PendingUnitWrite {
@@ -16,6 +22,8 @@ export interface RouteCheckInput {
   readonly destroyed: readonly string[];
   /** The project whose current revision this change replaces. */
   readonly project?: string;
+  /** Returns why the change must not have its other names, such as volumes. A claim covers it. */
+  readonly check?: ((snapshot: ClusterSnapshot) => readonly string[]) | undefined;
 }
 
 export function routeCheckInputOfWrites(writes: readonly UnitWrite[]): RouteCheckInput {

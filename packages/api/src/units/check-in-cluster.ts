@@ -2,7 +2,7 @@ import { unitFactsOf, mayRequestCredentials } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { UnitWriteResultBody } from '@muster/protocol';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
-import { containerRefusals, needsContainerCheck } from './container-refusals.ts';
+import { containerCheck } from './container-refusals.ts';
 import type { StoredUnit, UnitWriteDecision } from './decide-unit-write.ts';
 import { checkSourcesHaveBundles, unitFilesOfWrites } from '../files/check-texts.ts';
 import { assertOptionsSupported } from '../http/assert-supported.ts';
@@ -37,7 +37,8 @@ export async function validateWritesInCluster(
   await checkSourcesHaveBundles(registry, unitFilesOfWrites(fresh));
   await assertOptionsSupported(registry, fresh);
   await assertOnceWorks(registry, writing);
-  await assertContainersAreSafe(registry, writing);
+  const refusals = containerCheckOfWrites(writing)?.((await registry.cluster()).snapshot()) ?? [];
+  if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
   const launched = writing
     .filter(({ wasLoaded }) => wasLoaded === true)
     .map(({ write }) => ({ name: write.name, text: write.set.file }));
@@ -74,16 +75,14 @@ async function assertOnceWorks(registry: UnitRegistry, writing: Writing): Promis
   if (problem !== null) throw new HttpError(409, 'refused', problem);
 }
 
-async function assertContainersAreSafe(registry: UnitRegistry, writing: Writing): Promise<void> {
+export function containerCheckOfWrites(writing: Writing): ReturnType<typeof containerCheck> {
   const written = writing
     .filter(({ isNewContent, isForced }) => isNewContent && isForced !== true)
     .map(({ write: { name, set } }) => {
       const { file: text, desiredState } = set;
       return { name, text, desiredState, project: set.project?.name ?? null };
     });
-  if (!written.some(needsContainerCheck)) return;
-  const refusals = containerRefusals((await registry.cluster()).snapshot(), written);
-  if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
+  return containerCheck(written);
 }
 
 /** Warns of unset credentials, a dropped `Sticky=yes`, and a `MachineOf=` that matches nothing. */

@@ -2,8 +2,9 @@ import {
   currentProjectRevision,
   expandSpecifiers,
   firstFewSentences,
+  groupBy,
+  isFileOfEnvironment,
   isHolder,
-  isRolledOut,
   lastOption,
   matchesMachineOf,
   optionValues,
@@ -19,40 +20,39 @@ import type { ClusterSnapshot, DesiredState } from '@muster/core';
 import { machinesForGlobalUnit } from '../render/global-machines.ts';
 
 /** A unit with one of its files. `project` is null if it belongs to none. */
-export interface OwnedUnitFile {
+interface OwnedUnitFile {
   readonly name: string;
   readonly text: string;
   readonly project: string | null;
   readonly desiredState: DesiredState;
 }
 
-/** Whether `containerRefusals` can refuse this file. If not, the cluster need not be read. */
-export function needsContainerCheck(unit: OwnedUnitFile): boolean {
-  if (!mayRunContainers(unit)) return false;
-  const { laterQuadletKeys } = unitFactsOf(unit.name, unit.text).requirements;
-  return laterQuadletKeys !== undefined || machineWideNames(unit).length > 0;
-}
-
 /**
- * Says why new or changed units would damage other containers, or would not work as written.
- * Unchanged stored units are never refused. `--force` overrides all of these.
+ * Returns the check of whether new or changed units would damage other containers, or would not
+ * work as written. Undefined if it could refuse none of them. `--force` overrides it.
  * @param adopted - units that will belong to the project of the written ones
  * @param isUndo - the files have run before, so only a name that was taken since then refuses them
  */
-export function containerRefusals(
-  snapshot: ClusterSnapshot,
+export function containerCheck(
   written: readonly OwnedUnitFile[],
   adopted: Pick<ReadonlySet<string>, 'has'> = new Set(),
-  { isUndo = false } = {},
-): string[] {
-  const units = written.filter(needsContainerCheck);
-  if (units.length === 0) return [];
-  const users = usersByName(snapshot);
-  const sentences = units.flatMap((unit) => [
-    ...takenNames(unit, users, adopted),
-    ...(isUndo ? [] : unsupportedKeys(snapshot, unit)),
-  ]);
-  return firstFewSentences([...new Set(sentences)], String);
+  isUndo = false,
+): ((snapshot: ClusterSnapshot) => string[]) | undefined {
+  const units = written.filter(
+    (unit) =>
+      mayRunContainers(unit) &&
+      (unitFactsOf(unit.name, unit.text).requirements.laterQuadletKeys ?? machineWideNames(unit))
+        .length > 0,
+  );
+  if (units.length === 0) return undefined;
+  return (snapshot) => {
+    const uses = groupBy(namesInUse(snapshot), ({ key }) => key);
+    const sentences = units.flatMap((unit) => [
+      ...machineWideNames(unit).flatMap((use) => takenName(unit, use, uses.get(use.key), adopted)),
+      ...(isUndo ? [] : unsupportedKeys(snapshot, unit)),
+    ]);
+    return firstFewSentences([...new Set(sentences)], String);
+  };
 }
 
 function mayRunContainers({ name, text, desiredState }: OwnedUnitFile): boolean {
@@ -60,14 +60,15 @@ function mayRunContainers({ name, text, desiredState }: OwnedUnitFile): boolean 
   return /^\[(?:Container|Pod)\]|\b(?:podman|docker)\s/m.test(text);
 }
 
-interface MachineWideName {
-  readonly kind: 'volume' | 'container name' | 'pod name';
+/** A unit's use of a name that all containers of a machine share. */
+interface NameUse extends Pick<OwnedUnitFile, 'name' | 'project'> {
   /** The kind and the name, such as `volume data`. */
   readonly key: string;
+  readonly isVolume?: true;
+  readonly isDestroyed?: true;
 }
 
-/** Returns the names that all containers of a machine share. */
-function machineWideNames({ name, text }: OwnedUnitFile): MachineWideName[] {
+function machineWideNames({ name, text, project }: OwnedUnitFile): NameUse[] {
   const file = tryParseUnitFile(text) ?? { options: [] };
   const commands = [
     ...optionValues(file, 'Container', 'PodmanArgs'),
@@ -75,70 +76,71 @@ function machineWideNames({ name, text }: OwnedUnitFile): MachineWideName[] {
       .flatMap((option) => optionValues(file, 'Service', option))
       .filter((command) => /\b(?:podman|docker)\s.*\b(?:run|create)\s/s.test(command)),
   ];
-  const containers = [
-    lastOption(file, 'Container', 'ContainerName'),
-    ...commands.map((command) => /(?:^|\s)--name[=\s]+["']?([\w.%-]+)/.exec(command)?.[1]),
-  ];
-  const named = (
-    kind: MachineWideName['kind'],
-    values: readonly (string | null | undefined)[],
-  ): MachineWideName[] =>
-    values.flatMap((value) =>
-      value ? { kind, key: `${kind} ${expandSpecifiers(unquote(value), name)}` } : [],
-    );
-  const volumes = unitFactsOf(name, text).data.filter((source) => /^\w[^/$]*$/.test(source));
+  const named = (kind: string, value: string | null | undefined): NameUse[] =>
+    value ? [{ name, project, key: `${kind} name ${expandSpecifiers(unquote(value), name)}` }] : [];
   return [
-    ...named('volume', volumes),
-    ...named('container name', containers),
-    ...named('pod name', [lastOption(file, 'Pod', 'PodName')]),
+    ...volumesAmong(unitFactsOf(name, text).data, { name, project }),
+    ...named('container', lastOption(file, 'Container', 'ContainerName')),
+    ...commands.flatMap((command) =>
+      named('container', /(?:^|\s)--name[=\s]+["']?([\w.%-]+)/.exec(command)?.[1]),
+    ),
+    ...named('pod', lastOption(file, 'Pod', 'PodName')),
   ];
 }
 
-type Users = ReadonlyMap<string, readonly OwnedUnitFile[]>;
-
-/** Stopped units count, since their volumes stay, and so do those that a rollout has yet to write. */
-function usersByName(snapshot: ClusterSnapshot): Users {
-  const users = new Map<string, OwnedUnitFile[]>();
-  const add = (name: string, project: string | null, { hash, desiredState }: Content): void => {
-    const unit = { name, project, desiredState, text: snapshot.files.get(hash) ?? '' };
-    for (const { key } of mayRunContainers(unit) ? machineWideNames(unit) : [])
-      users.set(key, [...(users.get(key) ?? []), unit]);
-  };
-  for (const unit of snapshot.units.values()) add(unit.name, unit.project?.name ?? null, unit);
-  for (const project of snapshot.projects.values()) {
-    const revision = isRolledOut(project) ? null : currentProjectRevision(snapshot, project);
-    for (const [name, content] of revision?.units ?? []) add(name, project.name, content);
-  }
-  return users;
+function volumesAmong(data: readonly string[], user: Omit<NameUse, 'key'>): NameUse[] {
+  const volumes = data.filter((source) => /^\w[^/$]*$/.test(source));
+  return volumes.map((volume) => ({ ...user, key: `volume ${volume}`, isVolume: true }));
 }
 
-interface Content {
-  readonly hash: string;
-  readonly desiredState: DesiredState;
+/** Stopped and destroyed units count, since their volumes stay, and so do those yet to be written. */
+function namesInUse(snapshot: ClusterSnapshot): NameUse[] {
+  const stored = [...snapshot.units.values()].map(({ name, project, hash, desiredState }) => {
+    return { name, project: project?.name ?? null, hash, desiredState };
+  });
+  const listed = [...snapshot.projects.values()].flatMap((each) => {
+    const units = currentProjectRevision(snapshot, each)?.units ?? [];
+    return [...units].map(([name, unit]) => ({ ...unit, name, project: each.name }));
+  });
+  const ofUnits = [...stored, ...listed]
+    .map((unit) => ({ ...unit, text: snapshot.files.get(unit.hash) ?? '' }))
+    .filter(mayRunContainers)
+    .flatMap(machineWideNames);
+  const ofDestroyed = [...snapshot.pins.values()].flatMap(({ unit: name, project, data = [] }) =>
+    snapshot.units.has(name)
+      ? []
+      : volumesAmong(data, { name, project: project ?? null, isDestroyed: true }),
+  );
+  return [...ofUnits, ...ofDestroyed];
 }
 
-function takenNames(
+function takenName(
   unit: OwnedUnitFile,
-  users: Users,
+  { key, isVolume }: NameUse,
+  uses: readonly NameUse[] = [],
   adopted: Pick<ReadonlySet<string>, 'has'>,
 ): string[] {
-  const isOwn = ({ name, project }: OwnedUnitFile): boolean =>
-    project === unit.project || name === unit.name || adopted.has(name);
   const peers = unitFactsOf(unit.name, unit.text).machineOf.map(parseMachineOf);
-  const isFollowed = ({ name }: OwnedUnitFile): boolean =>
-    peers.some((peer) => matchesMachineOf(peer, name));
-  return machineWideNames(unit).flatMap(({ kind, key }) => {
-    const all = users.get(key) ?? [];
-    const [other] = all;
-    const isVolume = kind === 'volume';
+  // musterctl lets an environment have a name of its production only with --share.
+  const isEnvironment = isFileOfEnvironment(unit.name, unit.text);
+  const production = isEnvironment ? unit.project?.replace(/^\w+-/, '') : undefined;
+  const isIntended = ({ name, project, isDestroyed }: NameUse): boolean => {
+    if (project === unit.project || project === production) return true;
+    if (isDestroyed) return false;
     // A unit that follows the volume's user, such as its backup, is meant to share the volume.
-    if (other === undefined || all.some(isOwn) || (isVolume && all.some(isFollowed))) return [];
-    const owner = other.project === null ? '' : ` of project ${other.project}`;
-    const harm = isVolume
-      ? "they would overwrite each other's data: give it another name"
-      : 'each start would remove the other: give it another name, with NetworkAlias= for its clients';
-    return `${templateOrName(unit.name)} has the ${key}, like ${templateOrName(other.name)}${owner}. On one machine ${harm}, or say --force`;
-  });
+    const isFollowed = isVolume && peers.some((peer) => matchesMachineOf(peer, name));
+    return isFollowed || name === unit.name || adopted.has(name);
+  };
+  const [other] = uses;
+  if (other === undefined || uses.some(isIntended)) return [];
+  const user = `${other.isDestroyed ? 'the destroyed ' : ''}${templateOrName(other.name)}`;
+  const owner = other.project === null ? '' : ` of project ${other.project}`;
+  const harm = isVolume
+    ? "they would overwrite each other's data: give it another name"
+    : 'each start would remove the other: give it another name, with NetworkAlias= for its clients';
+  return [
+    `${templateOrName(unit.name)} has the ${key}, like ${user}${owner}. On one machine ${harm}, or say --force`,
+  ];
 }
 
 /** The scheduler avoids an old podman where it can. This refuses the cases in which it cannot. */

@@ -53,7 +53,7 @@ export interface CheckedUnitRequest {
   readonly replace: boolean;
   /** The change reaches the machines one after the other. */
   readonly rolling: boolean;
-  /** Skips the checks of `containerRefusals`. */
+  /** Skips `containerCheck`. */
   readonly force?: true;
 }
 

@@ -16,7 +16,11 @@ import { retryOnConflict } from '../http/retry.ts';
 import { assertNoConfinementViolations } from '../limits/violations.ts';
 import { renderOwningProject } from '../render/render.ts';
 import { writeUnitsClaimingDomains } from '../routes/claim-hosts.ts';
-import { validateWritesInCluster, withWarnings } from './check-in-cluster.ts';
+import {
+  containerCheckOfWrites,
+  validateWritesInCluster,
+  withWarnings,
+} from './check-in-cluster.ts';
 import type { WarningsByUnit } from './check-in-cluster.ts';
 import { precheckUnitRequests, CachingUnitFileParser } from './check-requests.ts';
 import { decideKeptUnitWrite, decideUnitWrite, writeNeedsPlacements } from './decide-unit-write.ts';
@@ -294,6 +298,7 @@ async function carryOut(
     registry,
     writing.map(({ write, isNewContent }) => (isNewContent ? withBundleGcGuard(write) : write)),
     fresh,
+    containerCheckOfWrites(writing),
   );
   writing.forEach((decision, i) => {
     const outcome = written[i];

@@ -276,26 +276,9 @@ test('an environment needs limits and proxy directives if production has them', 
   await check([], [host], [`credential:route-haproxy.${host}`]);
 });
 
-test.each([
-  ['ContainerName=db\nNetwork=a', 'staging-a:alias=db'],
-  ['ContainerName=%p-1\nNetwork="a:ip=10.1.1.1"', 'staging-a:ip=10.1.1.1,alias=x-1'],
-  ['ContainerName=db\nNetwork=a:alias=db', 'staging-a:alias=db'],
-  ['Environment=PEER=systemd-x:80\nNetwork=a', 'staging-a:alias=systemd-x'],
-  ['Network=a', 'staging-a'],
-  ['ContainerName=db\nNetwork=shared', 'shared'],
-  ['ContainerName=db\nNetwork=host', 'host'],
-  ['ContainerName=db\nNetwork=container:y', 'container:staging-y'],
-  ['ContainerName=db\nNetwork=a\n[Service]\nType=oneshot', 'staging-a'],
-])("a container keeps its name only in the environment's networks: %j", async (lines, network) => {
-  const files = { 'units/x.container': `[Container]\nImage=app\n${lines}\n` };
-  const { text, problems } = await staging(files, { share: ['network:shared'] });
-  expect(text('x.service')).toContain(`\nNetwork=${network}\n`);
-  expect(problems).toEqual([]);
-});
-
-test('a pod keeps its name in its network', async () => {
-  const { text } = await staging({ 'units/all.pod': '[Pod]\nPodName=all\nNetwork=a\n' });
-  expect(text('all-pod.service')).toContain('\nNetwork=staging-a:alias=all\n');
+test('a container gets no alias in its file, whose change would restart it', async () => {
+  const files = { 'units/x.container': '[Container]\nImage=app\nContainerName=db\nNetwork=a\n' };
+  expect((await staging(files)).text('x.service')).toContain('\nNetwork=staging-a\n');
 });
 
 test('block comments are skipped in languages that have them, and the remedy fits the language', async () => {

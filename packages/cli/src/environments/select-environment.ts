@@ -18,7 +18,6 @@ import { mergeDropInOptions } from '../directory/merge-options.ts';
 import { inspectUnitDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit, ParsedUnitDirectory } from '../directory/read-directory.ts';
 import type { Environment, EnvironmentOptions } from './environment.ts';
-import { networkAliasFinder, withNetworkAlias } from './network-aliases.ts';
 import { readProduction } from './read-production.ts';
 import { qualifiedName, renameOption } from './rename-option.ts';
 import type { NameKind, Renamer } from './rename-option.ts';
@@ -63,8 +62,7 @@ export function selectDeployment(
   const production = readProduction(project, stages[last]?.units ?? [], all);
   const environment = { name, prefix, shared: new Set(options.share), production };
   assertDistinctNames(environment);
-  const aliasOf = networkAliasFinder(directory.units);
-  const units = directory.units.map((unit) => renameUnit(unit, environment, aliasOf(unit)));
+  const units = directory.units.map((unit) => renameUnit(unit, environment));
   assertNoFollowers(directory.units, units);
   return { project: project && prefix + project, units, environment };
 }
@@ -96,11 +94,7 @@ function assertNoFollowers(own: readonly DirectoryUnit[], renamed: readonly Dire
   }
 }
 
-function renameUnit(
-  unit: DirectoryUnit,
-  environment: Environment,
-  alias: string | null,
-): DirectoryUnit {
+function renameUnit(unit: DirectoryUnit, environment: Environment): DirectoryUnit {
   const { name, prefix } = environment;
   // An instance without a text of its own gets that of its template, so both are renamed alike.
   const renamer = renamerFor(templateOrName(unit.name), environment);
@@ -110,7 +104,7 @@ function renameUnit(
   ];
   const value = environmentVariables(name);
   const options = mergeDropInOptions([
-    unit.options.map((option) => withNetworkAlias(option, renameOption(option, renamer), alias)),
+    unit.options.map((option) => renameOption(option, renamer)),
     sections.map((section) => ({ section, name: 'Environment', value, path: unit.path, line: 1 })),
   ]);
   const text = unit.text === null ? null : serializeUnitFile({ options });

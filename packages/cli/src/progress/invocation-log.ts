@@ -84,7 +84,8 @@ function parseEntry(line: string): Entry {
 function linesOf(entry: Entry): string[] {
   const name = entry('SYSLOG_IDENTIFIER') ?? entry('_COMM') ?? 'unknown';
   const pid = entry('_PID');
-  if (pid === '1') return [];
+  // podman records each step of a container, which would crowd out the container's own lines.
+  if (pid === '1' || entry('PODMAN_EVENT') !== null) return [];
   const lines = (entry('MESSAGE') ?? '(a line that is too long)').trimEnd().split('\n');
   return lines.map((line) => `${name}${pid === null ? '' : `[${pid}]`}: ${line}`);
 }

@@ -12,6 +12,7 @@ import { labelAndEscape } from '../output/machine-label.ts';
 import { pluralize, escapeControls } from '../output/plain-text.ts';
 import { printData } from '../output/print-data.ts';
 import { restoreHoldNotice } from '../units/change-units.ts';
+import { printUnkeptVolumeWarnings } from '../units/notices.ts';
 import { planUndoOfApply, unitsLeftByUndo } from './atomic-apply.ts';
 import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
 import { nullLineMapper } from './located-plan.ts';
@@ -194,6 +195,7 @@ export async function followRollout(
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   }
   progress?.showDestroyed();
+  await printUnkeptVolumeWarnings(terminal, client, apply.request.units ?? []);
   if (!isText) return;
   terminal.print(`Project ${project} is ${isDestroying ? 'destroyed' : `at revision ${number}`}.`);
   if (isDestroying) return;
@@ -322,7 +324,7 @@ async function printResult(
 const eventsTimeoutMs = 5_000;
 
 /** Returns a warning if any of these units was stopped with open requests since an etcd revision. */
-async function droppedRequestsWarning(
+export async function droppedRequestsWarning(
   client: Pick<ApiClient, 'events'>,
   units: ReadonlySet<string>,
   revision: number,

@@ -167,11 +167,10 @@ test('the instances of a template share one advice of a check', () => {
   ]);
 });
 
-test('a plan shows skipped jobs, restarted dependents, and left instances that get a new file', () => {
+test('a plan shows skipped jobs, and left instances that get a new file', () => {
   expect(
     text([
       changes('job', { action: 'create', from: null, path: null, skipsRun: true }),
-      changes('db', { isRestarted: true, dependents: ['api.service'] }),
       changes('web@2', { isRestarted: true, isLeft: true }),
     ])
       .split('\n')
@@ -181,13 +180,11 @@ test('a plan shows skipped jobs, restarted dependents, and left instances that g
     '  job.service: not run again',
     '',
     'Restarted:',
-    '  db.service',
-    '      systemd also restarts api.service, because of Requires= or a similar option',
     '  web@2.service',
     '',
     'No longer wanted, but left without --prune:',
     '  web@2.service',
     '',
-    'Plan 8d1f03a: 1 new, 2 restarted, 1 dependent restarted',
+    'Plan 8d1f03a: 1 new, 1 restarted',
   ]);
 });

@@ -82,8 +82,6 @@ function summaryLine(plan: PlanWithLocations, sections: readonly PlanSection[]):
   const counts = sections
     .filter(({ kind }) => kind !== 'kept' && kind !== 'left')
     .map(({ kind, changes }) => `${changes.length} ${kind}`);
-  const dependents = dependentsOf(plan.changes).length;
-  if (dependents > 0) counts.push(`${pluralize(dependents, 'dependent')} restarted`);
   const otherwise = plan.refusals.length > 0 ? 'refused' : 'a new revision that changes no unit';
   return `Plan ${plan.id}: ${counts.join(', ') || otherwise}${toSend}`;
 }
@@ -121,7 +119,6 @@ function signatureOf(change: UnitChangeWithPath): string {
     phrasesOf(change),
     change.byHand,
     change.inheritsFrom === undefined,
-    change.dependents === undefined,
     change.options.map((option) => ({ ...option, ...unknownLocation })),
     change.trees,
     isUnplaced(change) ? change.placement?.reason : change.placement === null,
@@ -150,7 +147,6 @@ function entryLines(entry: Entry, style: Style, namesAll: boolean): string[] {
     ...(more === 0 ? [] : [`… and ${pluralize(more, 'more option')}`]),
     ...bundleLines(first, style),
     ...renamedUnitLines(entry, style),
-    ...dependentLines(entry, style),
     ...placementLines(entry, style),
     ...(byHand === null || isUntouched(first) ? [] : [`a change by hand is lost: ${byHand}`]),
   ];
@@ -235,17 +231,6 @@ function renamedUnitLines(entry: Entry, { isWhole }: Style): string[] {
   ];
 }
 
-function dependentsOf(changes: readonly UnitChangeWithPath[]): string[] {
-  return [...new Set(changes.flatMap(({ dependents = [] }) => dependents))];
-}
-
-function dependentLines(entry: Entry, { isWhole }: Style): string[] {
-  const units = dependentsOf(entry);
-  if (units.length === 0) return [];
-  const names = shortNameList(units, isWhole ? Infinity : undefined);
-  return [`systemd also restarts ${names}, because of Requires= or a similar option`];
-}
-
 function placementLines(entry: Entry, { machineOf, isFull }: PlanStyle): string[] {
   const [{ placement }] = entry;
   if (placement === null) return [];
@@ -326,8 +311,7 @@ function planSections(changes: readonly UnitChangeWithPath[]): PlanSection[] {
 
 /** An instance that is left and also gets a new file is shown in both sections. */
 function asLeft(change: UnitChangeWithPath): UnitChangeWithPath {
-  const { dependents: _, ...rest } = change;
-  return { ...rest, action: 'leave', options: [], trees: [], byHand: null, placement: null };
+  return { ...change, action: 'leave', options: [], trees: [], byHand: null, placement: null };
 }
 
 const kindByAction = { create: 'new', destroy: 'destroyed', leave: 'left', keep: 'kept' } as const;

@@ -54,9 +54,7 @@ export function withApplyOptions(command: Command): Command {
 
 /** Returns the part of a request that the options stand for. @throws {UsageError} */
 export function projectRequestFlags(options: PlanOptions): ProjectApplyRequest {
-  const { prune = false, adopt = false, reset = false, most } = options;
-  // musterd would refuse a volume or container of production, which --share has asked for.
-  const force = options.share?.some((name) => /^(?:volume|container):/.test(name)) || options.force;
+  const { prune = false, adopt = false, reset = false, force, most } = options;
   if (most !== undefined && !prune) throw new UsageError('--most has an effect with --prune only');
   return { prune, adopt, reset, ...(force && { force }), ...(most === undefined ? {} : { most }) };
 }

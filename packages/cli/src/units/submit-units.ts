@@ -32,6 +32,7 @@ import {
   printFailedChangeNotice,
   printManualChangeNotice,
   printUnitWarnings,
+  printUnkeptVolumeWarnings,
   rollingWaitField,
 } from './notices.ts';
 import { readUnitFile } from './read-unit-file.ts';
@@ -72,17 +73,18 @@ export async function submitUnits(
   revision: number;
   results: (UnitWriteResultBody & { isStoredOnly: boolean })[];
   loadedOnly: ReadonlySet<string>;
+  requests: readonly UnitWriteRequest[];
 }> {
   const send = (requests: readonly UnitWriteRequest[], bundles: LocalBundles) =>
     writeUnits(context, submission, requests, bundles);
-  const { answer, storedOnly, loadedOnly } = await sendUnits(context, submission, send);
+  const { answer, storedOnly, ...rest } = await sendUnits(context, submission, send);
   const { revision, units } = answer;
   const replaced = units.filter(({ isNewContent }) => isNewContent);
   if (submission.replace) printManualChangeNotice(context, replaced);
   printFailedChangeNotice(context, units);
   return {
+    ...rest,
     revision,
-    loadedOnly,
     results: units.map((unit) => ({ ...unit, isStoredOnly: storedOnly.has(unit.name) })),
   };
 }
@@ -109,6 +111,7 @@ async function writeUnits(
 /** The API's response to a request that was built from unit files and names. */
 interface SendUnitsResult<T> {
   readonly answer: T;
+  readonly requests: readonly UnitWriteRequest[];
   /** The names of units that are not started, such as the template of an instance. */
   readonly storedOnly: ReadonlySet<string>;
   /** The names of units that `start` only loads, such as the service of a timer in a directory. */
@@ -155,7 +158,7 @@ export async function sendUnits<
   const storedOnly = new Set(
     sources.filter(({ isStoredOnly }) => isStoredOnly).map(({ name }) => name),
   );
-  return { answer, storedOnly, loadedOnly };
+  return { answer, requests, storedOnly, loadedOnly };
 }
 
 /**
@@ -211,7 +214,7 @@ export async function loadOrStartUnits(context: CommandContext, plan: LaunchPlan
   const verb = desiredState === 'loaded' ? 'load' : 'start';
   const reporter = await createUnitReporter(context, options);
   const submission = { ...options, args, desiredState };
-  const { revision, results, loadedOnly } = await submitUnits(context, submission);
+  const { revision, results, loadedOnly, requests } = await submitUnits(context, submission);
   const named = results.filter(({ isStoredOnly }) => !isStoredOnly);
   for (const unit of named) reporter.stored(unit, { isOnly: false });
   const unchanged = named.filter(({ result }) => result === 'unchanged');
@@ -232,6 +235,7 @@ export async function loadOrStartUnits(context: CommandContext, plan: LaunchPlan
   const toLoad = waited.filter((name) => loadedOnly.has(name));
   await wait(toStart, desiredState, 0);
   await wait(toLoad, 'loaded', Date.now() - began);
+  await printUnkeptVolumeWarnings(context.terminal, context.connect(), requests);
   throwOnConflicts(results);
 }
 

@@ -31,16 +31,3 @@ export interface ContainerRuntime {
   /** Returns undefined if the unit has no running container. */
   inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<RunningContainer | undefined>;
 }
-
-/** An image that was not on the machine before musterd pulled it. */
-export interface PulledImage {
-  readonly name: string;
-  readonly id: string;
-  /** Since when no unit file names it, in ms since the epoch. */
-  readonly unusedSince?: number;
-}
-
-export interface PulledImageStore {
-  load(): Promise<readonly PulledImage[]>;
-  save(images: readonly PulledImage[]): Promise<void>;
-}

@@ -8,10 +8,10 @@ export interface AutoPortFiles {
   listening(): Promise<ReadonlySet<number>>;
 }
 
-/** Keeps on disk which port each unit had last, because proxies may still use it after a boot. */
-export interface LastAutoPortStore {
-  /** Returns each unit's port, in the order of saving. A corrupt file counts as empty. */
+/** Keeps a whole number for each name on disk, such as the port that a unit had last. */
+export interface NumberMapStore {
+  /** Returns the entries in the order of saving. A corrupt file counts as empty. */
   load(): Promise<ReadonlyMap<string, number>>;
   /** Replaces all entries atomically. */
-  save(ports: ReadonlyMap<string, number>): Promise<void>;
+  save(entries: ReadonlyMap<string, number>): Promise<void>;
 }

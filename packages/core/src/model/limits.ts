@@ -32,7 +32,10 @@ export interface ProjectLimits {
 /** The record `limits/<project>`. It stays if the project is destroyed and applied again. */
 export interface StoredLimits extends ProjectLimits {
   readonly origin: Origin;
-  /** When the project got limits, in ms since the epoch. Absent if 0.3.0 has written the record. */
+  /**
+   * When the project got limits, in ms since the epoch. An older directory with its bare name is not
+   * its own. 0 if it had such a directory by then, and absent if 0.3.0 has written the record.
+   */
   readonly createdAt?: number | undefined;
   readonly modRevision: Revision;
 }

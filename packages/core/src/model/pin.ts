@@ -16,6 +16,9 @@ export interface StickyPin {
    * are destroyed and have stopped. Its first assignment removes the field.
    */
   readonly inheritedFrom?: readonly string[];
+  /** The project that destroyed the unit last, and still owns its `data`, as in `UnitFacts`. */
+  readonly project?: string;
+  readonly data?: readonly string[];
   readonly modRevision: Revision;
 }
 

@@ -6,19 +6,19 @@ export const noQuadletReason = 'has no Quadlet (podman 4.4 or later)';
 
 /** The first podman version for each file type that was added to Quadlet later, newest first. */
 const laterTypes = [
-  { type: 'pod', major: 5, minor: 0 },
-  { type: 'image', major: 4, minor: 8 },
+  { type: 'pod', since: '5.0' },
+  { type: 'image', since: '4.8' },
 ] as const;
 
 type LaterQuadletType = (typeof laterTypes)[number]['type'];
 
 /** Keys that an earlier podman misreads without an error (the first two), or refuses. */
 const laterKeys = [
-  { key: 'Network=NAME.container', value: /\.container$/, major: 5, minor: 3 },
-  { key: 'Notify=healthy', value: /^healthy$/i, major: 5, minor: 0 },
-  { key: 'NetworkAlias=', value: /./, major: 5, minor: 2 },
-  { key: 'Secret=', value: /./, major: 4, minor: 5 },
-  { key: 'HealthCmd=', value: /./, major: 4, minor: 5 },
+  { key: 'Network=NAME.container', value: /\.container$/, since: '5.3' },
+  { key: 'Notify=healthy', value: /^healthy$/i, since: '5.0' },
+  { key: 'NetworkAlias=', value: /./, since: '5.2' },
+  { key: 'Secret=', value: /./, since: '4.5' },
+  { key: 'HealthCmd=', value: /./, since: '4.5' },
 ] as const;
 
 /** The requirements that a unit places on its machine's podman. */
@@ -65,29 +65,21 @@ export function podmanMismatch(
   if (!needs.needsQuadlet) return null;
   if (podman === undefined) return noQuadletReason;
   const first = laterTypes.find(({ type }) => type === needs.laterQuadletType);
-  return first === undefined ? null : tooOld(podman, first, `.${first.type} files need`);
+  return first === undefined ? null : tooOld(podman, first.since, `.${first.type} files need`);
 }
 
 /** Explains which of these `laterQuadletKeys` a podman does not support. Null if it has them all. */
 export function unsupportedKeyReason(
   keys: readonly string[] | undefined,
-  podman: string | undefined,
+  podman = '',
 ): string | null {
-  const reasons = laterKeys
-    .filter(({ key }) => keys?.includes(key))
-    .flatMap((first) => tooOld(podman ?? '', first, `${first.key} needs`) ?? []);
-  return reasons[0] ?? null;
+  const used = laterKeys.filter(({ key }) => keys?.includes(key));
+  return used.flatMap(({ key, since }) => tooOld(podman, since, `${key} needs`) ?? [])[0] ?? null;
 }
 
-function tooOld(
-  podman: string,
-  { major, minor }: { readonly major: number; readonly minor: number },
-  whatNeeds: string,
-): string | null {
-  const version = /^(\d+)\.(\d+)/.exec(podman);
-  if (version === null) return null;
-  const ahead = Number(version[1]) - major || Number(version[2]) - minor;
-  return ahead >= 0
-    ? null
-    : `has podman ${version[0]}, and ${whatNeeds} ${major}.${minor} or later`;
+function tooOld(podman: string, since: string, whatNeeds: string): string | null {
+  const version = /^\d+\.\d+/.exec(podman)?.[0] ?? since;
+  const rank = (text: string): number => text.split('.').reduce((sum, n) => sum * 100 + +n, 0);
+  if (rank(version) >= rank(since)) return null;
+  return `has podman ${version}, and ${whatNeeds} ${since} or later`;
 }

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { waitsForTurn } from '../model/rolling-update.ts';
-import type { RunningContainer } from '../model/unit-state.ts';
+import type { UnitState } from '../model/unit-state.ts';
 import { unsupportedKeyReason } from '../quadlet/podman-version.ts';
 import { mayBeQuadlet } from '../quadlet/stored-text.ts';
 import { groupBy } from '../runtime/group-by.ts';
@@ -10,18 +10,10 @@ import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
 import type { ProblemFinder } from './finding.ts';
 
-interface Copy {
-  readonly unit: string;
-  readonly machine: string;
-}
+type Copy = Pick<UnitState, 'unit' | 'machine'>;
 
-function containersOf({ states }: ClusterSnapshot): (Copy & RunningContainer & { hash: string })[] {
-  const found = [];
-  for (const copies of states.values()) {
-    for (const { unit, machine, hash, container } of copies.values())
-      if (container !== undefined) found.push({ unit, machine, hash, ...container });
-  }
-  return found;
+function statesOf({ states }: ClusterSnapshot): UnitState[] {
+  return [...states.values()].flatMap((copies) => [...copies.values()]);
 }
 
 function affected(copies: readonly Copy[]): { units: string[]; machines: string[] } {
@@ -31,14 +23,16 @@ function affected(copies: readonly Copy[]): { units: string[]; machines: string[
   };
 }
 
-/** Finds each `VOLUME` of an image that no mount covers, unless `Sticky=no` gives up the data. */
+/** Returns each `VOLUME` of a copy's image that no mount covers, unless `Sticky=no` gives it up. */
+export function unkeptVolumesOf(snapshot: ClusterSnapshot, state: UnitState): string[] {
+  const paths = state.container?.unkeptVolumes.map(escapeControls) ?? [];
+  return paths.length > 0 && unitFactsIn(snapshot, state.unit, state.hash).mayLoseData ? [] : paths;
+}
+
 export const findUnkeptVolumes: ProblemFinder = ({ snapshot }) => {
-  const losing = containersOf(snapshot).filter(
-    ({ unit, hash, unkeptVolumes }) =>
-      unkeptVolumes.length > 0 && !unitFactsIn(snapshot, unit, hash).mayLoseData,
-  );
+  const losing = statesOf(snapshot).filter((state) => unkeptVolumesOf(snapshot, state).length > 0);
   return [...groupBy(losing, ({ unit }) => templateOrName(unit))].map(([subject, group]) => {
-    const paths = [...new Set(group.flatMap((each) => each.unkeptVolumes))].map(escapeControls);
+    const paths = [...new Set(group.flatMap((each) => unkeptVolumesOf(snapshot, each)))];
     return {
       subject,
       title: `${subject} loses the data in ${shortList(paths)} when it stops`,
@@ -53,8 +47,11 @@ export const findUnkeptVolumes: ProblemFinder = ({ snapshot }) => {
 export const findDifferingImages: ProblemFinder = ({ snapshot }) => {
   const ownerOf = (unit: string): string =>
     snapshot.units.get(unit)?.project?.name ?? templateOrName(unit);
+  const running = statesOf(snapshot).flatMap((state) =>
+    state.container ? { ...state, ...state.container } : [],
+  );
   // An image has another id on each architecture.
-  const groups = groupBy(containersOf(snapshot), ({ unit, image, machine }) =>
+  const groups = groupBy(running, ({ unit, image, machine }) =>
     [ownerOf(unit), image, snapshot.machines.get(machine)?.architecture].join(' '),
   );
   return [...groups].flatMap(([subject, group]) => {
@@ -74,11 +71,13 @@ export const findDifferingImages: ProblemFinder = ({ snapshot }) => {
   });
 };
 
-function isAboutToRestart(snapshot: ClusterSnapshot, { unit: name, machine }: Copy): boolean {
+function isAboutToRestart(
+  snapshot: ClusterSnapshot,
+  { unit: name, machine, answers }: UnitState,
+): boolean {
   const unit = snapshot.units.get(name);
   const assignment = snapshot.assignments.get(name)?.get(machine);
   if (unit === undefined || assignment === undefined) return true;
-  const answers = snapshot.states.get(name)?.get(machine)?.answers ?? 0;
   return waitsForTurn(unit, assignment) || answers < assignment.modRevision;
 }
 

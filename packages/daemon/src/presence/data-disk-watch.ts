@@ -1,7 +1,6 @@
 import type { StatsFs } from 'node:fs';
 import { stat, statfs } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { groupBy } from '@muster/core';
 import type { ClockAndLog, LowDataDisk } from '@muster/core';
 
 type Usage = Pick<StatsFs, 'bsize' | 'blocks' | 'bfree' | 'bavail' | 'files' | 'ffree'>;
@@ -19,7 +18,7 @@ const everyMs = 15_000;
 const low = { share: 0.1, bytes: 5 * 2 ** 30, inodes: 100_000 };
 /** These limits keep the machine's record small. */
 const most = { disks: 10, units: 20 };
-const volumeDirectories = ['/var/lib/containers/storage/volumes', '/var/lib/docker/volumes'];
+const volumeRoots = ['/var/lib/containers/storage/volumes', '/var/lib/docker/volumes'];
 
 /** Reports nearly full file systems under units' data. Ends with the signal and never rejects. */
 export async function watchDataDisks(
@@ -39,36 +38,26 @@ export async function watchDataDisks(
   }
 }
 
-async function findLowDisks({
-  unitData,
-  measure = measureDisk,
-}: DataDiskWatchOptions): Promise<LowDataDisk[]> {
-  const uses = [...unitData()].flatMap(([unit, sources]) =>
-    sources.flatMap(pathsOf).map((path) => ({ unit, path })),
-  );
-  const found = [];
-  // One path is measured at a time, so that a hanging mount blocks only one of Node's threads.
-  for (const [path, users] of [...groupBy(uses, (use) => use.path)].sort(byKey)) {
-    // A directory does not exist before its unit's first start.
-    const usage = await measure(path).catch(() => null);
-    const lacks = usage && shortageOf(usage);
-    if (usage && lacks) found.push({ device: usage.device, path, lacks, users });
+async function findLowDisks(options: DataDiskWatchOptions): Promise<LowDataDisk[]> {
+  const { unitData, measure = measureDisk } = options;
+  const byDevice = new Map<number, LowDataDisk & { units: string[] }>();
+  for (const [unit, sources] of [...unitData()].sort(([a], [b]) => (a < b ? -1 : 1))) {
+    // One path is measured at a time, so that a hanging mount blocks only one of Node's threads.
+    for (const path of sources.flatMap(pathsOf)) {
+      // A directory does not exist before its unit's first start.
+      const usage = await measure(path).catch(() => null);
+      const lacks = usage && shortageOf(usage);
+      if (!usage || !lacks) continue;
+      const disk = byDevice.get(usage.device) ?? { path, lacks, units: [] };
+      if (disk.units.length < most.units && !disk.units.includes(unit)) disk.units.push(unit);
+      byDevice.set(usage.device, disk);
+    }
   }
-  return [...groupBy(found, ({ device }) => device).values()].slice(0, most.disks).map((all) => {
-    const units = new Set(all.flatMap(({ users }) => users.map(({ unit }) => unit)));
-    return {
-      path: all[0].path,
-      lacks: all[0].lacks,
-      units: [...units].sort().slice(0, most.units),
-    };
-  });
+  return [...byDevice.values()].slice(0, most.disks);
 }
 
-const byKey = ([a]: [string, unknown], [b]: [string, unknown]): number => (a < b ? -1 : 1);
-
 function pathsOf(source: string): string[] {
-  if (source.startsWith('/')) return [source];
-  return volumeDirectories.map((directory) => `${directory}/${source}/_data`);
+  return source.startsWith('/') ? [source] : volumeRoots.map((root) => `${root}/${source}/_data`);
 }
 
 async function measureDisk(path: string): Promise<Usage & { device: number }> {

@@ -53,8 +53,15 @@ describe("another project's name", () => {
     await cluster.apply({ units, force: true }, 'two');
   });
 
-  test('is refused while its unit is stopped, or not written yet', async () => {
+  test('is refused while its unit is stopped, destroyed by hand, or not written yet', async () => {
     await cluster.byHand({ name: 'db.service', desiredState: 'inactive' });
+    expect(await refusals('two', unit('a', data))).toEqual([has('volume data')]);
+    const { modRevision: expected = 0 } = (await cluster.snapshot()).units.get('db.service') ?? {};
+    await cluster
+      .machine(1)
+      .registry.units.write([{ name: 'db.service', expect: expected, set: null }]);
+    await cluster.clock.advance(1000);
+    expect((await cluster.snapshot()).units.has('db.service')).toBe(false);
     expect(await refusals('two', unit('a', data))).toEqual([has('volume data')]);
     await cluster.begin({ units: [unit('b', 'Volume=new:/x')] }, 'three');
     expect(await refusals('two', unit('a', 'Volume=new:/x'))).toEqual([has('project three')]);
@@ -71,6 +78,25 @@ describe("another project's name", () => {
     expect(await refusals('two', unit('a', `${data}:ro`), follower)).toEqual([]);
     const units = [unit('db', data), unit('a', data)];
     expect((await cluster.plan({ units, adopt: true }, 'two')).refusals).toEqual([]);
+  });
+
+  test('is left to musterctl in its own environment, which asks for --share', async () => {
+    const variables = '[Service]\nEnvironment=MUSTER_ENV=pr1 MUSTER_PREFIX=pr1-';
+    const shared = unit('pr1-db', `PodmanArgs=--name db\n${variables}`);
+    expect(await refusals('pr1-one', shared)).toEqual([]);
+    expect(await refusals('pr1-two', shared)).toEqual([has('container name db')]);
+  });
+
+  test("stays its project's after a sticky unit is destroyed", async () => {
+    const old = unit('old', 'Volume=old:/x', 'Sticky=yes');
+    await cluster.apply({ units: [old] }, 'three');
+    await cluster.begin({ destroy: true }, 'three');
+    await cluster.clock.advance(10_000);
+    expect((await cluster.snapshot()).projects.has('three')).toBe(false);
+    const refused = [has('volume old, like the destroyed old.service of project three')];
+    expect(await refusals('two', old)).toEqual(refused);
+    expect(await refusals('two', unit('a', 'Volume=old:/x'))).toEqual(refused);
+    expect(await refusals('three', old, unit('a', 'Volume=old:/x'))).toEqual([]);
   });
 
   test('for a unit brings the advice to rename it', async () => {
@@ -93,6 +119,10 @@ describe('status reports', () => {
     for (const podman of podmans) podman.running.set('db.service', running('a', '/var/db'));
     await cluster.clock.advance(65_000);
     expect(await problems()).toMatchObject([{ code: 'volume-not-kept', title: has('/var/db') }]);
+    for (const request of [{ units: [unit('db', 'User=1', 'Sticky=yes')] }, { destroy: true }])
+      expect((await cluster.plan(request)).changes[0]?.warnings).toContainEqual(
+        has('its stop deletes the data in /var/db'),
+      );
     await cluster.apply({ units: [unit('db', '', 'Sticky=no')] });
     expect(await problems()).toEqual([]);
   });

@@ -32,6 +32,8 @@ describe('a project that is destroyed and created again', () => {
     service('job', 'sleep 1', `Once=yes\n[Service]\nType=oneshot\n${lines}`),
   ];
 
+  const jobWith = (line: string): Units => unitsWith('', `${environment}\n${line}`);
+
   async function untilGone(): Promise<void> {
     for (let ms = 0; (await cluster.snapshot()).projects.has(project); ms += 250) {
       if (ms > 60_000) throw new Error('the project is not destroyed');
@@ -43,6 +45,10 @@ describe('a project that is destroyed and created again', () => {
     ['an environment without data', unitsWith(''), false, true],
     ['an environment with a sticky unit', unitsWith('Sticky=yes'), false, false],
     ['data with Sticky=no', unitsWith('Sticky=no\n[Service]\nStateDirectory=a'), false, false],
+    ['a job with a file of variables', jobWith('EnvironmentFile=-/etc/db'), false, false],
+    ['a job with a secret', jobWith('ImportCredential=db'), false, false],
+    ['an external login', jobWith('Environment=DB=pg://a:b@db.test/'), false, false],
+    ['a login in the cluster', jobWith('Environment=DB=pg://a:b@1.pr1-db.muster/'), false, true],
     ['production', unitsWith('', ''), false, false],
     ['a request to forget', unitsWith('Sticky=yes'), true, true],
   ])('runs its job again only if the plan says so: %s', async (_, units, forgetRuns, isRerun) => {
@@ -134,7 +140,9 @@ test('a restart lists the running units that systemd restarts with it', async ()
   ];
   await cluster.apply({ units: [service('db'), beside('api', 'Requires=db.service'), ...others] });
   const units = [service('db', 'v2'), beside('api', 'Requires=db.service', 'v2'), ...others];
-  expect((await changeOf('db', { units }))?.dependents).toEqual(['log.service', 'web.service']);
+  expect((await changeOf('db', { units }))?.warnings).toEqual([
+    expect.stringMatching(/^systemd also restarts log.service(,| and) web.service, because/),
+  ]);
 });
 
 test.each([

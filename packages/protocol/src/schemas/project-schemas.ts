@@ -119,9 +119,6 @@ const unitChange = Type.Object(
     to: nullable(enumOf(desiredStates), { description: 'Its desired state after the rollout.' }),
     isAdopted: Type.Boolean({ description: 'Whether the project adopts it.' }),
     isRestarted: Type.Boolean(),
-    dependents: optionalStringList(
-      'Other running units that systemd restarts with it, as for `Requires=`.',
-    ),
     skipsRun: optionalTrue('It has `Once=yes`, and this version is not run again.'),
     isLeft: optionalTrue(
       "It is no longer wanted, but stays without `prune` and gets its template's new file.",

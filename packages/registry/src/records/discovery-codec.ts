@@ -36,6 +36,8 @@ const pinCodec = namedCodec<StickyPin, 'unit'>('unit', {
   hostname: field.optional(field.text),
   origin: field.optional(field.origin),
   inheritedFrom: field.optional(field.texts),
+  project: field.optional(field.text),
+  data: field.optional(field.texts),
 });
 
 export const parsePin = pinCodec.parse;

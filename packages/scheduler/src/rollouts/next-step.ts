@@ -18,7 +18,6 @@ import {
   changeFailureOfFile,
   blockingFailure,
   isServing,
-  jobRunsOfProject,
   carryOverRerun,
   templateOf,
 } from '@muster/core';
@@ -98,6 +97,8 @@ export function nextRolloutStep(
     .filter(
       ({ name }) => !keptCopyBlocksDestroy(snapshot, name, revisionRequestedAt(snapshot, revision)),
     );
+  const owned = going.flatMap((unit) => dataOwnerWrite(snapshot, project.name, unit));
+  if (owned.length > 0) return { ...readiness, step: { type: 'homes', project, writes: owned } };
   const destroyedBy = { ...revision.origin, at: options.at };
   const writes = going.map(({ name, modRevision }) => {
     return { name, expect: modRevision, set: null, destroyedBy };
@@ -114,16 +115,28 @@ export function nextRolloutStep(
   return { ...readiness, step: { type: 'progress', project: done } };
 }
 
+/** Notes in a sticky unit's pin whose data stay behind, before the unit is destroyed. */
+function dataOwnerWrite(snapshot: ClusterSnapshot, project: string, unit: Unit): StickyPinWrite[] {
+  const pin = snapshot.pins.get(unit.name);
+  const { data } = unitFactsIn(snapshot, unit.name, unit.hash);
+  const isNoted = pin?.project === project && pin.data?.join() === data.join();
+  if (pin === undefined || data.length === 0 || isNoted) return [];
+  return [{ unit: unit.name, pin: { ...pin, project, data }, expect: pin.modRevision }];
+}
+
 /** Runs are forgotten only when all units have ended, or the end of a run would be stored again. */
 function endingStep(
   snapshot: ClusterSnapshot,
   project: Project,
   { forgetsRuns }: ProjectRevision,
 ): RolloutWrite {
-  const records = forgetsRuns === true ? jobRunsOfProject(snapshot, project.name) : [];
+  const stored = [...(snapshot.projectRevisions.get(project.name)?.values() ?? [])];
+  // A unit that still exists has another owner by now.
+  const records = [...(forgetsRuns === true ? snapshot.runs.values() : [])]
+    .filter(({ unit }) => !snapshot.units.has(unit))
+    .filter(({ unit }) => stored.some((each) => each.units.has(unit) || each.dropped.has(unit)));
   if (records.length > 0) return { type: 'forget-runs', project, records };
-  const revisions = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
-  return { type: 'end', project, revisions };
+  return { type: 'end', project, revisions: stored.map(({ number }) => number) };
 }
 
 function writingStep(

@@ -25,7 +25,7 @@ import type {
 } from '@muster/core';
 import type { BundleProvider, BundleMountHost } from '@muster/core/files';
 import type { KeptUnitFileStore } from '@muster/core/recovery';
-import type { LastAutoPortStore } from '@muster/core/routes';
+import type { NumberMapStore } from '@muster/core/routes';
 import { MemoryKeptFiles } from '@muster/registry';
 import type { MachineSelfReport, Registry } from '@muster/registry';
 import { Scheduler } from '@muster/scheduler';
@@ -51,8 +51,8 @@ export interface MusterdParts {
   readonly credentialFiles?: CredentialDiskStore;
   readonly checkpoints: CheckpointStore;
   /** Absent: ports are chosen anew after a boot. */
-  readonly portStore?: LastAutoPortStore;
-  readonly upHistoryStore?: LastAutoPortStore;
+  readonly portStore?: NumberMapStore;
+  readonly upHistoryStore?: NumberMapStore;
   readonly leaseStore: LeaseDiskStore;
   readonly assignments: AssignmentDiskStore;
   /** Absent: the files of kept units do not outlive this musterd. */

@@ -1,4 +1,4 @@
-import type { LastAutoPortStore, AutoPortFiles } from '@muster/core/routes';
+import type { NumberMapStore, AutoPortFiles } from '@muster/core/routes';
 
 /** The ports of a fake systemd. An active unit listens on the port that it has. */
 export class FakePorts implements AutoPortFiles {
@@ -27,7 +27,7 @@ export class FakePorts implements AutoPortFiles {
   }
 }
 
-export class MemoryPortStore implements LastAutoPortStore {
+export class MemoryPortStore implements NumberMapStore {
   #ports: ReadonlyMap<string, number> = new Map();
 
   async load(): Promise<ReadonlyMap<string, number>> {

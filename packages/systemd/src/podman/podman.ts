@@ -25,6 +25,7 @@ interface PodmanOptions extends ManagerContext {
 
 /** The podman of this machine. It need not be installed. */
 export class Podman implements ContainerRuntime {
+  readonly pulled: PulledImages | undefined;
   readonly #options: PodmanOptions;
   readonly #closed = new AbortController();
   /** Short commands run one after the other, so that many new units do not crowd out musterd. */
@@ -32,7 +33,6 @@ export class Podman implements ContainerRuntime {
   /** Inspections have their own queue, so that they delay no start of a unit with an image. */
   readonly #queries = new Mutex();
   readonly #pulls: ImagePuller;
-  readonly #pulled: PulledImages | undefined;
   readonly #stored: BundledImageLoader;
   /** The running `podman image exists` calls, whose result all units with that image share. */
   readonly #questions = new Map<string, Promise<boolean>>();
@@ -45,7 +45,7 @@ export class Podman implements ContainerRuntime {
     this.#stored = new BundledImageLoader({ env: options.env, timeoutMs: Infinity, signal });
     const directory = join(options.directory, 'pulls');
     this.#pulls = new ImagePuller({ ...options, directory, signal });
-    this.#pulled =
+    this.pulled =
       options.cleanup && new PulledImages(options.cleanup, (...args) => this.#run(args));
   }
 
@@ -82,7 +82,7 @@ export class Podman implements ContainerRuntime {
       try {
         const pull = (): Promise<void> => this.#pulls.pull(image, signal);
         // Global arguments may name another storage, which is left alone.
-        const pulled = image.globalArgs.length === 0 ? this.#pulled : undefined;
+        const pulled = image.globalArgs.length === 0 ? this.pulled : undefined;
         await (pulled?.track(source, pull) ?? pull());
       } catch (error) {
         if (policy === 'always' || !(await this.#has(image))) throw error;
@@ -92,11 +92,6 @@ export class Podman implements ContainerRuntime {
 
   inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<RunningContainer | undefined> {
     return inspectContainer(source, (...args) => this.#run(args));
-  }
-
-  /** Removes the pulled images that no unit names any more, until the signal aborts. */
-  async removeUnusedImages(signal: AbortSignal): Promise<void> {
-    await this.#pulled?.run(signal);
   }
 
   /** Ends the child processes. Pulls go on. */

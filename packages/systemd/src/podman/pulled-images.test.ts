@@ -1,4 +1,4 @@
-import type { ClusterSnapshot, PulledImage } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { PulledImages } from './pulled-images.ts';
 
@@ -47,7 +47,7 @@ async function leftAfter(ms: number): Promise<string[]> {
 beforeEach(() => {
   [images, files, cluster, silentSince, inUse] = [new Map(), new Map(), {}, null, undefined];
   [clock, stop] = [new VirtualClock(), new AbortController()];
-  let saved: readonly PulledImage[] = [];
+  let saved: ReadonlyMap<string, number> = new Map();
   const empty = { units: new Map(), projectRevisions: new Map(), corrupt: [], restore: null };
   const view = {
     snapshot: () => ({ ...empty, files, ...cluster }) as ClusterSnapshot,
@@ -56,7 +56,7 @@ beforeEach(() => {
   };
   const store = {
     load: async () => saved,
-    save: async (all: readonly PulledImage[]) => void (saved = all),
+    save: async (all: typeof saved) => void (saved = all),
   };
   pulled = new PulledImages({ store, openView: async () => view, clock, log }, podman);
   void pulled.run(stop.signal);

@@ -1,16 +1,12 @@
 import { Mutex, neededImages, tryParseUnitFile } from '@muster/core';
-import type {
-  ClockAndLog,
-  ClusterSnapshot,
-  ClusterView,
-  PulledImage,
-  PulledImageStore,
-} from '@muster/core';
+import type { ClockAndLog, ClusterSnapshot, ClusterView } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
+import type { NumberMapStore } from '@muster/core/routes';
 import type { RunPodman } from './inspect-container.ts';
 
 export interface PulledImagesOptions extends ClockAndLog {
-  readonly store: PulledImageStore;
+  /** Maps `ID NAME` of each pulled image to the time since which it is unused, or to 0. */
+  readonly store: NumberMapStore;
   readonly openView: () => Promise<Pick<ClusterView, 'snapshot' | 'silentSince' | 'close'>>;
 }
 
@@ -40,9 +36,9 @@ export class PulledImages {
     await pull();
     const record = async (): Promise<void> => {
       const [id, images] = [await this.#inspect(name, '{{.Id}}'), await store.load()];
-      const isOwn = before?.includes(id) === false || images.some((each) => each.id === id);
-      const others = images.filter((each) => each.id !== id || each.name !== name);
-      if (isOwn) await store.save([...others, { name, id }]);
+      const isKnown = [...images.keys()].some((key) => key.startsWith(`${id} `));
+      if (isKnown || before?.includes(id) === false)
+        await store.save(new Map(images).set(`${id} ${name}`, 0));
     };
     await this.#turns.run(record).catch((err: unknown) => {
       log.warn({ err, image: name }, 'cannot record a pulled image, so it will not be removed');
@@ -64,21 +60,20 @@ export class PulledImages {
   async #removeUnused(): Promise<void> {
     const { store, clock } = this.#options;
     const images = await store.load();
-    const isNamed = images.length === 0 ? null : await this.#readNames();
+    const isNamed = images.size === 0 ? null : await this.#readNames();
     if (isNamed === null) return;
     const present = await this.#ids();
-    const kept: PulledImage[] = [];
-    for (const { name, id, unusedSince = clock.now() } of images) {
+    const [kept, now] = [new Map<string, number>(), Math.round(clock.now())];
+    for (const [key, since] of images) {
+      const [id = '', name = ''] = key.split(' ');
       if (!present.includes(id)) continue;
       // `Pull=newer` moves a name to a new image, and leaves the old one without any.
       const hasNoName =
         !name.includes('@') && (await this.#inspect(id, '{{len .RepoTags}}')) === '0';
-      if (isNamed(id.slice(0, 12)) || (isNamed(name) && !hasNoName)) kept.push({ name, id });
-      else if (
-        clock.now() - unusedSince < graceMs ||
-        !(await this.#remove(hasNoName ? id : name, id))
-      )
-        kept.push({ name, id, unusedSince });
+      const isUsed = isNamed(id.slice(0, 12)) || (isNamed(name) && !hasNoName);
+      const isDue = !isUsed && since > 0 && now - since >= graceMs;
+      if (!isDue || !(await this.#remove(hasNoName ? id : name, id)))
+        kept.set(key, isUsed ? 0 : since || now);
     }
     await store.save(kept);
   }

@@ -3,8 +3,8 @@ import { isJsonObject, StateFile } from './state-file.ts';
 
 type Content = Readonly<Record<string, number>>;
 
-/** Stores a number for each unit, such as its port of `Ports=auto`. A damaged file is ignored. */
-export class UnitNumbersFile {
+/** Stores a number for each name, such as a unit's port of `Ports=auto`. A damaged file is ignored. */
+export class NumberMapFile {
   readonly #file: StateFile<Content>;
   readonly #log: Pick<Log, 'warn'>;
 
