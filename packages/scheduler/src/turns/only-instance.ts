@@ -79,11 +79,16 @@ function inPlace(reason: string): Way {
 
 /** Whether another instance serves. Other copies of the same unit count only if it is global. */
 function isAnotherUp(model: Model, { name, requirements }: UnitSpec, host: Host): boolean {
-  const { units, assignments } = model.snapshot;
+  const { units, assignments, addresses } = model.snapshot;
+  const standsBy = (unit: string, machine: string): boolean =>
+    addresses.get(unit)?.get(machine)?.isStandby === true;
+  // A copy on standby would answer the requests with another version.
+  const takesOver = (unit: string, machine: string): boolean =>
+    serves(model, unit, machine) && (!standsBy(unit, machine) || standsBy(name, host.id));
   const isUp = (unit: string, except?: string): boolean =>
     units.get(unit)?.desiredState === 'launched' &&
     [...(assignments.get(unit)?.keys() ?? [])].some(
-      (machine) => machine !== except && serves(model, unit, machine),
+      (machine) => machine !== except && takesOver(unit, machine),
     );
   if (requirements.isGlobal) return isUp(name, host.id);
   for (const other of model.instances.get(templateOf(name) ?? '') ?? [])
