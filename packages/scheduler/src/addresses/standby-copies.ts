@@ -67,14 +67,19 @@ function servingVersions(model: Model, group: string): ReadonlySet<string> {
   const deciding = last ? launched.filter(({ hash }) => hash === last.hash) : remaining;
   const byTarget = groupBy(deciding, ({ hash }) => hash);
   const intended = new Set(
-    [...byTarget].flatMap(([target, units]) => intendedVersions(model, target, units)),
+    [...byTarget].flatMap(([target, units]) => intendedVersions(model, target, units, launched)),
   );
   const fallback = fallbackVersion(model, launched, intended);
   return fallback === null ? intended : new Set([fallback]);
 }
 
 /** Returns the target after the switch, and until then the version that has the requests. */
-function intendedVersions(model: Model, target: string, units: readonly Unit[]): string[] {
+function intendedVersions(
+  model: Model,
+  target: string,
+  units: readonly Unit[],
+  launched: readonly Unit[],
+): string[] {
   const { snapshot } = model;
   const stages = new Set(
     units.map((unit) => blueGreenStageIn(rollingUpdateOf(snapshot, unit.name)?.requests, unit)),
@@ -85,6 +90,8 @@ function intendedVersions(model: Model, target: string, units: readonly Unit[]):
   // The surge copies of an earlier update keep the requests, and get them back after a failure.
   const surges = units
     .filter(({ name }) => isSurgeCopyServing(snapshot, name, { orOnStandby: hasFailed }))
+    // That of a pruned instance may be the only one that is up.
+    .concat(launched.filter(({ name }) => isSurgeCopyServing(snapshot, name)))
     .flatMap(({ name }) => surgeVersionOf(snapshot, name) ?? [])
     .filter((version) => !hasFailed || version !== target);
   if (isUpdating && surges.length > 0) return surges.slice(0, 1);

@@ -1,9 +1,11 @@
 import {
   findBlockingFailure,
   availableLastHealthyVersion,
+  holderAssignmentsOf,
   isMarkedForRollback,
   movesUnderWay,
   maxUnavailableCount,
+  templateOrName,
 } from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
 import { copyKey } from '../hosts/copy-key.ts';
@@ -14,6 +16,7 @@ import { disruptionBudget } from '../moves/disruption-budget.ts';
 import type { PlanState } from '../placement/plan-state.ts';
 import { requirementsOf } from './faults.ts';
 import { hasRunningAgent, isAssignmentCurrent } from './members.ts';
+import { workloadOf } from '../model/workload.ts';
 import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
 
 /** Whether a copy that has failed the change is rolled back now. */
@@ -28,7 +31,8 @@ export function mayRollBack(
   const isMoving = movesUnderWay(model.snapshot.moves).some(({ units }) => {
     return units.includes(unit.name);
   });
-  if (isMoving || !hasWayBack(model, member) || !mayBeStopped(model, member, group)) return false;
+  if (isMoving || !hasWayBack(model, member) || !mayBeStopped(model, member, group.failures))
+    return false;
   // If the copies with the old file are all unhealthy too, a rollback would not help.
   const old = group.waiting.filter((each) => model.hosts.has(each.copy.machine));
   return old.length === 0 || !old.every((each) => isUnhealthy(model, each));
@@ -41,11 +45,11 @@ export function mayRollBack(
 function mayBeStopped(
   model: Model,
   { copy }: ChangeMember,
-  { waiting, updated, failures }: Parameters<typeof mayRollBack>[2],
+  failures: readonly ChangeFailure[],
 ): boolean {
   if (!hasClients(model, copy.unit, copy.machine)) return true;
-  const others = [...waiting, ...updated]
-    .map((each) => each.copy)
+  const others = workloadOf(model, templateOrName(copy.unit))
+    .launched.flatMap(({ name }) => holderAssignmentsOf(model.snapshot, name))
     .filter((other) => other !== copy && hasRunningAgent(model, other.machine));
   const down = others.filter(
     (each) => isMarkedForRollback(failures, each) || !hasClients(model, each.unit, each.machine),

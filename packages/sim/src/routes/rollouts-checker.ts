@@ -61,6 +61,11 @@ export class RolloutsChecker {
         ];
         // A version that fails its check may lose its requests before the failure is stored.
         const isFailing = own.some((run) => textOf(run).includes('HEALTH=until'));
+        // Copies on standby get requests only while no other is up, which is no switch to them.
+        const isStandIn = own.every(
+          ({ unit, site }) => records.fields(`address/${unit}/${site.id}`).isStandby,
+        );
+        if (isStandIn && now > before) continue;
         this.#served.set(`${id} ${stem}`, isFailing ? 0 : now);
         if (now > before && before > 0) count('switches to a newer version');
         if (now >= before) continue;
