@@ -38,6 +38,8 @@ const meanings: Readonly<Record<EventType, string>> = {
   'reboot-checking': 'A machine has rebooted, and is being checked.',
   'reboot-problem': "A problem with a reboot stopped the OS updates of the machine's group.",
   'reboot-ended': 'A reboot finished or was cancelled.',
+  'packages-changed':
+    'The settings for packages have changed, or their rollout has reached another machine or stage.',
   'updates-changed': 'The OS updates of a group were configured, paused, resumed or turned off.',
   'loss-accepted': 'An unreachable machine was declared lost.',
   'machine-forgotten': 'An operator removed the records of an unreachable machine.',

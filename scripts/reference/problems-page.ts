@@ -28,6 +28,13 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'A restart or defragmentation of etcd has failed or waits for `musterctl servers maintain`, or space in a full etcd cannot be freed yet.',
   'update-stopped':
     '[OS updates](../../guides/maintenance.md#os-updates) have stopped, because the reboot of a machine went wrong or the machine keeps asking for reboots.',
+  'packages-stopped':
+    'A [package update has failed](../../guides/os-updates.md#when-an-update-fails) on one machine, and the others wait.',
+  'updates-overdue':
+    'With `install=`, security updates, even held ones, or a rollout have been waiting for 3 days, or 15 with a window that is not daily, plus `soak=`.',
+  'apt-failing': 'With `install=`, a machine has been unable to download its updates for a day.',
+  'unattended-upgrades':
+    'With `install=`, unattended-upgrades still installs packages on a machine.',
   'machine-stray':
     'A machine responds, but cannot follow the restored cluster: the machine or its state is newer than the backup, or its musterd is too old.',
   'machine-absent': `A machine that has units or their data is unreachable. \`units\` lists those that wait for it. ${fix('a-machine-is-unreachable')}`,

@@ -6,12 +6,12 @@ import { productSources } from './sources.ts';
  * Files directly in `src` may import from all folders. A new folder needs a place here.
  */
 const order: Readonly<Record<string, string>> = {
-  core: 'runtime text model unit-file quadlet files recovery interfaces options confinement lint unit-facts routes status names projects acceptance updates',
+  core: 'runtime text model unit-file quadlet files recovery interfaces options confinement lint unit-facts routes updates status names projects acceptance',
   registry: 'store etcd memory records view history presence features leader members',
   systemd: 'programs dbus files lease-guard commands fake manager podman host runs analyze',
   agent: 'decide credentials prepare act checks report outages',
   scheduler:
-    'collections hosts constraints model selection placement moves rolling-updates turns surge liveness rollouts reboots addresses routes timers files restores planner explain leader',
+    'collections hosts constraints model selection placement moves rolling-updates turns surge liveness rollouts reboots os-packages addresses routes timers files restores planner explain leader',
   protocol: 'schemas',
   files: 'stream disk store',
   backup: '',

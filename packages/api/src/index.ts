@@ -35,3 +35,4 @@ export { storeAndReplicateBundle } from './files/keep-bundle.ts';
 export { collectUsage } from './use/collect-usage.ts';
 export type { ServerHealthSource } from './http/context.ts';
 export type { MachineInOutage } from './http/peers.ts';
+export { actOnPackageRollout } from './updates/write-packages.ts';

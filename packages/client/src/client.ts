@@ -31,6 +31,7 @@ import { clusterListClient } from './list-client.ts';
 import { machineAdminClient } from './maintenance-client.ts';
 import { sendRequiringSupport, sendWithStopKeyFallback } from './older-daemon.ts';
 import { projectClient } from './project-client.ts';
+import { osUpdatesClient } from './updates-client.ts';
 import { eventsQueryString, readEvents } from './read-events.ts';
 import type { EventsQuery } from './read-events.ts';
 import {
@@ -125,6 +126,7 @@ function clientOver(
     ...tokenAndCertClient(calls),
     ...discoveryClient(calls),
     ...machineAdminClient(calls),
+    ...osUpdatesClient(calls),
     ...projectClient(calls, bundles.bundles),
     ...restoreHoldClient(calls),
     ...bundles,

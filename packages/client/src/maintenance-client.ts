@@ -6,7 +6,6 @@ import type {
   DrainProgressBody,
   DrainRequest,
   MachineForgottenBody,
-  UpdateGroupPatch,
   MachinesDeclaredLostBody,
   MachineNamesBody,
   MachinesBody,
@@ -21,8 +20,6 @@ import type {
   RebalanceStatusBody,
   RebalanceStoppedBody,
   RebootBegunBody,
-  UpdateGroupWrittenBody,
-  OsUpdatesBody,
   UsageBody,
   UsageQuery,
 } from '@muster/protocol';
@@ -78,17 +75,6 @@ export function machineAdminClient({ json, longPoll }: RequestFunctions) {
     ) => {
       const query = `force=${isForced}&with=${encodeURIComponent(all.join(','))}`;
       return json<DrainProgressBody>('GET', `${path(machine)}/reboot?${query}`);
-    },
-    /** @param afterRevision - the response is at least as new as this revision */
-    updates: (afterRevision = 0) =>
-      json<OsUpdatesBody>('GET', `/v1/updates?afterRevision=${afterRevision}`),
-    /** @param patch - null turns the updates of the group off */
-    setUpdates: (
-      group: string,
-      patch: UpdateGroupPatch | null,
-    ): Promise<UpdateGroupWrittenBody> => {
-      const groupPath = `/v1/updates/${encodeURIComponent(group)}`;
-      return patch === null ? json('DELETE', groupPath) : json('PATCH', groupPath, patch);
     },
     /** Asks the leader to move a unit. Does not wait for it. */
     moveUnit: (name: string, machine: string, consent?: Omit<MoveRequest, 'machine'>) => {

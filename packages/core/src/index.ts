@@ -195,6 +195,19 @@ export {
   updateGroupMetadataKey,
 } from './model/update.ts';
 export type { EtcdMember, MachineOsStatus, OutdatedReport, UpdateGroup } from './model/update.ts';
+export {
+  defaultSoakMs,
+  installScopes,
+  osUpdatesRequester,
+  packageStates,
+} from './model/package-updates.ts';
+export type {
+  Canary,
+  InstallScope,
+  PackageChange,
+  PackageReport,
+  PackageUpdates,
+} from './model/package-updates.ts';
 export { usageSampleCacheMs, usageBetweenSamples } from './model/usage.ts';
 export type { CopyUsage, CgroupCounters, UsageSample } from './model/usage.ts';
 
@@ -511,5 +524,19 @@ export {
   removalProgress,
   unitProgress,
 } from './projects/unit-progress.ts';
+export {
+  awaitedInstallation,
+  canaryToRepair,
+  describePackages,
+  isExcused,
+  isInstallingPackages,
+  machinesOfGroup,
+  packageReportOf,
+  unexercisedServices,
+  unsoakedVersions,
+  updatesCommand,
+  withMachineUpdated,
+  withNewFreeze,
+} from './updates/package-rollout.ts';
 export { machineRebootInfo, updateGroupOf } from './updates/reboot-facts.ts';
 export { parseUpdateWindow, rebootWindowState } from './updates/window.ts';

@@ -161,6 +161,7 @@ export type BundlesBody = BodyOf<typeof bundles.bundlesResponse>;
 export type BundleBody = BodyOf<typeof bundles.bundleResponse>;
 export type BundleStoredBody = BodyOf<typeof bundles.bundleStoredResponse>;
 export type UpdateGroupPatch = BodyOf<typeof updates.updateGroupPatch>;
+export type PackageAction = BodyOf<typeof updates.packageActionRequest>['action'];
 export type UpdateGroupWrittenBody = BodyOf<typeof updates.updateGroupResponse>;
 export type OsUpdatesBody = BodyOf<typeof updates.osUpdatesResponse>;
 export type RebootBegunBody = BodyOf<typeof updates.rebootBegunResponse>;

@@ -13,6 +13,7 @@ import type {
   LeaseAgeReader,
   Machine,
   Maintenance,
+  PackageUpdates,
   Revision,
   StickyPin,
   StoreConnectivity,
@@ -64,6 +65,7 @@ export interface Registry {
   readonly pins: WatchedRecords<StickyPin>;
   readonly limits: WatchedRecords<StoredLimits>;
   readonly machines: WatchedRecords<Machine>;
+  readonly packageUpdates: WatchedRecords<PackageUpdates>;
   readonly copies: BundleCopyRegistry;
   readonly proxy: ProxyRegistry;
   readonly contact: StoreConnectivity;
@@ -173,6 +175,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     pins: discovery.pins,
     limits: discovery.limits,
     machines: discovery.machines,
+    packageUpdates: discovery.packageUpdates,
     copies: new EtcdBundleCopyRegistry(own),
     proxy: new EtcdProxyRegistry(own),
     units: new EtcdUnitRegistry({ ...common, view, history }),

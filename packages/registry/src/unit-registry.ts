@@ -17,6 +17,7 @@ import type {
   UnitRegistry,
   UnitWrite,
   UnitWriteResult,
+  PackageUpdates,
   UpdateGroup,
 } from '@muster/core';
 import { StoreUnavailableError, templateOf } from '@muster/core';
@@ -49,6 +50,7 @@ import { encodeMaintenance } from './records/maintenance-codec.ts';
 import { encodeRequestedMoves } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
 import { pinsWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
+import { encodePackageUpdates } from './records/package-codec.ts';
 import { encodeUpdateGroup } from './records/update-codec.ts';
 import { CompactedError, get, inChunks, singleKeyRange, put } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
@@ -224,6 +226,15 @@ export class EtcdUnitRegistry implements UnitRegistry {
   ): Promise<UnitWriteResult> {
     const key = this.#options.keys.updates(name);
     return this.#one(recordWrite(key, expect, group, encodeUpdateGroup));
+  }
+
+  async writePackageUpdates(
+    group: string,
+    updates: PackageUpdates | null,
+    expect: number,
+  ): Promise<UnitWriteResult> {
+    const key = this.#options.keys.packages(group);
+    return this.#one(recordWrite(key, expect, updates, encodePackageUpdates));
   }
 
   async writePins(pins: readonly StickyPinWrite[]): Promise<UnitWriteResult> {

@@ -5,6 +5,8 @@ import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { BusOsRebootServices } from '@muster/systemd';
 import type { LocalExecRunner } from '@muster/systemd';
+import { Apt, hasApt } from './apt/apt.ts';
+import { PackageInstaller } from './package-installer.ts';
 import { openBootStateFile, OsStateReporter, readOsVersion } from './os-state-reporter.ts';
 import { localEtcdMemberIds } from './local-members.ts';
 import { hostSources, watchOutdatedUnits } from './outdated-units.ts';
@@ -21,8 +23,8 @@ interface UpdatesOptions extends Pick<RebootControllerOptions, 'systemd' | 'clie
 }
 
 /**
- * Creates the component that reports on the operating system and reboots it. This has to resolve
- * before the machine registers. `run` never rejects.
+ * Creates the component that reports on the operating system, updates its packages and reboots it.
+ * This has to resolve before the machine registers. `run` never rejects.
  * @returns null with a user's systemd, because that musterd is not in charge of the machine
  */
 export async function createOsUpdates(
@@ -35,6 +37,7 @@ export async function createOsUpdates(
   const state = new OsStateReporter({
     bootId: running.machine.bootId,
     kernel: release(),
+    hasApt: hasApt(),
     file: openBootStateFile(config.runtime),
     readVersion: readOsVersion,
     reporter: registry.presence.system,
@@ -46,6 +49,19 @@ export async function createOsUpdates(
     const command = running.config.updates[key];
     return command === null ? null : runShellCommand(command, commandTimeoutMs[key], env);
   };
+  const { id: machine, bootId } = running.machine;
+  const manager = new Apt({ bootId, env });
+  const maintenance = () => registry.maintenance();
+  const records = registry.packageUpdates;
+  const installer = new PackageInstaller({
+    machine,
+    manager,
+    records,
+    maintenance,
+    state,
+    clock,
+    log,
+  });
   const run = async (signal: AbortSignal): Promise<void> => {
     const host = new BusOsRebootServices({ env, clock, log });
     const loop = new RebootController({
@@ -55,7 +71,8 @@ export async function createOsUpdates(
       agent: registry.agent,
       clients,
       runs: () => runner.blockers(),
-      maintenance: () => registry.maintenance(),
+      isInstalling: () => manager.isInstalling(),
+      maintenance,
       localMembers: async () =>
         localEtcdMemberIds(await registry.members.locate(), running.machine.address),
       hasFile: () => existsSync(rebootRequiredFile),
@@ -66,7 +83,7 @@ export async function createOsUpdates(
     });
     void watchOutdatedUnits({ ...hostSources(systemd), clock, log, state }, signal);
     // Waiting for the loop could deadlock: the reboot command may wait for musterd to stop.
-    await Promise.race([loop.run(signal), untilAborted(signal)]);
+    await Promise.race([loop.run(signal), installer.run(signal), untilAborted(signal)]);
     await host.close();
   };
   return { run };

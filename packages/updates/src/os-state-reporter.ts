@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { join } from 'node:path';
-import type { Log, MachineOsStatus, OutdatedReport, Revision } from '@muster/core';
-import { rebootNeedValues } from '@muster/core';
+import type { Log, MachineOsStatus, OutdatedReport, PackageReport, Revision } from '@muster/core';
+import { Listeners, rebootNeedValues } from '@muster/core';
 import { isJsonObject, readFileIfPresent, StateFile } from '@muster/host';
 import type { OsStatusPublisher } from '@muster/registry';
 import type { RebootNeedReport } from './reboot-need.ts';
@@ -12,12 +12,14 @@ interface Findings {
   readonly staysUp: string | null;
   readonly etcdMembers: readonly string[] | null;
   readonly failedUnits: readonly string[] | null;
+  readonly packages?: PackageReport | null;
 }
 
 interface OsStateReporterOptions {
   readonly bootId: string;
   /** The release of the running kernel, as `uname -r` prints it. */
   readonly kernel: string;
+  readonly hasApt?: boolean;
   readonly file: Pick<StateFile<PerBootOsState>, 'load' | 'save'>;
   readonly readVersion: () => Promise<string | null>;
   readonly reporter: OsStatusPublisher;
@@ -26,6 +28,8 @@ interface OsStateReporterOptions {
 
 /** Holds the state of the operating system, and publishes each change in the machine's record. */
 export class OsStateReporter {
+  /** Is called when the report on packages has changed. */
+  readonly packageChanges = new Listeners();
   readonly #options: OsStateReporterOptions;
   #notes: PerBootOsState;
   #outdated: OutdatedReport | null = null;
@@ -81,6 +85,7 @@ export class OsStateReporter {
     if (isDeepStrictEqual(findings, this.#findings)) return;
     this.#findings = findings;
     this.#options.reporter.report(this.#system());
+    if ('packages' in change) this.packageChanges.call();
   }
 
   foundOutdated(outdated: OutdatedReport | null): void {
@@ -100,7 +105,7 @@ export class OsStateReporter {
 
   #system(): MachineOsStatus {
     const { version, need, neededSince, goesDown } = this.#notes;
-    const { bootedAt, staysUp, etcdMembers, failedUnits } = this.#findings;
+    const { bootedAt, staysUp, etcdMembers, failedUnits, packages = null } = this.#findings;
     const since = neededSince ?? bootedAt;
     return {
       ...(version === null ? {} : { version }),
@@ -112,6 +117,8 @@ export class OsStateReporter {
       ...(this.#outdated === null ? {} : { outdated: this.#outdated }),
       ...(staysUp === null ? {} : { staysUp }),
       ...(goesDown ? { goesDown } : {}),
+      ...(this.#options.hasApt === true ? { hasApt: true } : {}),
+      ...(packages === null ? {} : { packages }),
     };
   }
 }

@@ -49,12 +49,14 @@ export class RebootController {
   async run(signal: AbortSignal): Promise<void> {
     const { agent, state } = this.#options;
     const unsubscribe = agent.onChange(() => this.#loop.kick());
+    const unsubscribeFromPackages = state.packageChanges.add(() => this.#loop.kick());
     const onChange = (need: RebootNeedReport): void => this.#onNeed(need);
     await Promise.all([
       watchRebootNeed({ ...this.#options, known: state.notes.need, onChange }, signal),
       this.#loop.run(signal),
     ]);
     unsubscribe();
+    unsubscribeFromPackages();
   }
 
   #onNeed(need: RebootNeedReport): void {
@@ -74,13 +76,16 @@ export class RebootController {
     const hasTask = maintenance()?.task?.type === 'reboot';
     this.#loop.setResync(hasTask ? resyncMs.busy : resyncMs.idle);
     try {
-      state.found({ failedUnits: hasTask ? await this.#failedUnits() : null });
+      const isCanary = state.findings.packages?.versions !== undefined;
+      state.found({ failedUnits: hasTask || isCanary ? await this.#failedUnits() : null });
     } catch (error) {
       // Clear the stale list, or a machine whose systemd hangs would pass the check after a reboot.
       state.found({ failedUnits: null });
       throw error;
     }
-    if (hasTask || state.notes.need?.rebootNeed === 'yes') await this.#readMembers();
+    const mayHaveUpdates = ['ready', 'installed'].includes(state.findings.packages?.state ?? '');
+    if (hasTask || mayHaveUpdates || state.notes.need?.rebootNeed === 'yes')
+      await this.#readMembers();
     else state.found({ etcdMembers: null });
     await this.#rebooter.follow(rebootPermissionOf(maintenance(), state.notes.bootId));
   }

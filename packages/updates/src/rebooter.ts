@@ -20,6 +20,8 @@ export interface RebooterOptions extends ClockAndLog {
   readonly host: Pick<OsRebootServices, 'blockers' | 'isGoingDown' | 'reboot'>;
   /** The running `musterctl run` commands, which block a reboot. None starts after `goesDown`. */
   readonly runs?: () => readonly LogindInhibitor[];
+  /** Whether dpkg runs for a package update, which blocks a reboot. */
+  readonly isInstalling?: () => Promise<boolean>;
   /** Runs the command `updates.reboot`. Returns null if none is configured. */
   readonly rebootCommand: () => Promise<ShellCommandResult> | null;
 }
@@ -93,6 +95,8 @@ export class Rebooter {
     try {
       if (await host.isGoingDown()) return false;
       const blockers = [...(await host.blockers()), ...this.#runs()];
+      if ((await this.#options.isInstalling?.()) === true)
+        blockers.push({ who: 'muster-install.service', why: 'it installs packages' });
       const { assignments } = agent.snapshot();
       const reason = findRebootBlocker(permission, { assignments, now: clock.now(), blockers });
       if (reason !== null) await this.#stayUp(reason);

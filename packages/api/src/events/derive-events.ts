@@ -15,7 +15,7 @@ import { rolloutEndEvent, projectRevisionEvent } from './project-events.ts';
 import { rebalanceEvent } from './rebalance-events.ts';
 import { assignmentEvent, runCommandEvent, unitEvent, unitStateEvent } from './unit-events.ts';
 import type { EventTxnContext } from './unit-events.ts';
-import { osUpdateGroupEvent } from './update-events.ts';
+import { osUpdateGroupEvent, packageUpdatesEvent } from './update-events.ts';
 
 /**
  * Derives the events of one etcd transaction, in its order. Each changed key has at most one event,
@@ -75,6 +75,8 @@ function contentOf(change: RecordChange, transaction: EventTxnContext): EventCon
       return projectRevisionEvent(change);
     case 'updates':
       return osUpdateGroupEvent(change);
+    case 'packages':
+      return packageUpdatesEvent(change);
     case 'credential':
       return credentialEvent(change);
     case 'home':

@@ -1,6 +1,8 @@
-import { formatTimeSpan } from '@muster/core';
+import { describePackages, formatTimeSpan } from '@muster/core';
+import type { PackageUpdates } from '@muster/core';
 import { recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
+import { packageRolloutStage } from '../updates/render-packages.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the settings of the group are as before. */
@@ -22,4 +24,50 @@ export function osUpdateGroupEvent(change: RecordChangeOf<'updates'>): EventCont
     ? `${by} has ${paused === undefined ? 'resumed' : 'paused'} ${updates}`
     : `${by} has set ${updates}: slots=${slots} zone=${zone} window="${window}" settle=${formatTimeSpan(settleMs)}`;
   return { ...common, time, by, text };
+}
+
+/** Returns null for a change that only the leader cares about, and for a freeze without updates. */
+export function packageUpdatesEvent(change: RecordChangeOf<'packages'>): EventContent | null {
+  const { group, before, after } = change;
+  const details = recordTransition(change, (updates) => {
+    const { install = null, soakMs, begun } = updates;
+    return { group, install, soakMs, begun, stage: packageRolloutStage(updates) };
+  });
+  const settings =
+    after?.install === undefined
+      ? 'install=off'
+      : `install=${after.install} soak=${formatTimeSpan(after.soakMs)}`;
+  const isSetting = details.changed.some((name) => name === 'install' || name === 'soakMs');
+  const what =
+    before === null || after === null || isSetting ? settings : describeProgress(before, after);
+  if (what === null) return null;
+  const reason = after?.canary?.failure?.why ?? null;
+  const text = `packages of the group ${group}: ${what}`;
+  return {
+    type: 'packages-changed',
+    details,
+    reason,
+    machine: after?.canary?.machine ?? null,
+    text,
+  };
+}
+
+function describeProgress(before: PackageUpdates, after: PackageUpdates): string | null {
+  const { canary, begun, pending = [], startedBy } = after;
+  const [was, stage] = [packageRolloutStage(before), packageRolloutStage(after)];
+  const list = describePackages(canary?.packages ?? {});
+  const installer = begun.find((id) => !before.begun.includes(id));
+  if (installer !== undefined) return `${installer} installs ${canary ? list : 'them'}`;
+  if (startedBy !== undefined && startedBy.at !== before.startedBy?.at)
+    return `${startedBy.by} has started the rollout`;
+  if (before.canary !== undefined && canary === undefined)
+    return `${describePackages(before.canary.packages)} may go to the other machines`;
+  if (stage === was) return null;
+  if (stage === 'waiting')
+    return `${pending.length} of ${after.machines.length} machines have updates`;
+  if (stage === 'soaking') return `${canary?.machine} soaks ${list}`;
+  if (stage === 'stopped')
+    return `stopped at ${canary?.machine}, with ${list}. ${canary?.failure?.why}`;
+  if (stage === 'abandoned') return `the rollout of ${list} is abandoned`;
+  return stage === 'done' && after.isInUse === true ? 'the rollout is complete' : null;
 }

@@ -56,7 +56,7 @@ export const machineOperations = {
     DELETE: {
       summary: 'Uncordons a machine, and ends its drain or reboot.',
       responses: { 200: machines.cordonResponse },
-      errors: ['conflict'],
+      errors: ['conflict', 'not-now'],
     },
   },
   '/v1/machines/{id}/drain': {

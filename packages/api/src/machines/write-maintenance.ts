@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, DrainTask, Maintenance } from '@muster/core';
-import { isHolder, machineRebootInfo } from '@muster/core';
+import { isHolder, isInstallingPackages, machineRebootInfo } from '@muster/core';
 import type { CordonBody, CordonRequest, DrainBegunBody, DrainRequest } from '@muster/protocol';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
@@ -39,8 +39,8 @@ export function futileRebootFields(
 /**
  * Cordons or uncordons a machine. A second cordon replaces the first one.
  * @param request - null uncordons the machine, and ends its drain
- * @throws {HttpError} 409 when a musterd would ignore the cordon, or when other clients keep
- *   changing it; nothing was written then
+ * @throws {HttpError} 409 when a musterd would ignore the cordon, dpkg is running, or other clients
+ *   keep changing it; nothing was written then
  */
 export async function writeCordon(
   writer: WriteContext,
@@ -51,6 +51,10 @@ export async function writeCordon(
   let ended: Pick<CordonBody, 'isDrainEnded' | 'isRebootEnded'> = {};
   const { snapshot } = await writeMaintenance(writer, machine, (stored, now) => {
     if (cordon !== null) assertFeatureSupported(now);
+    if (cordon === null && isInstallingPackages(now, machine)) {
+      const message = `machine ${machine} is installing packages, and takes no units before dpkg has ended: see \`musterctl updates\``;
+      throw new HttpError(409, 'not-now', message);
+    }
     const task = stored?.task;
     const mark = task?.type === 'reboot' ? 'isRebootEnded' : 'isDrainEnded';
     ended = cordon === null && task !== undefined ? { [mark]: true } : {};

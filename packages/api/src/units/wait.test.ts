@@ -98,6 +98,7 @@ class View {
       restore: null,
       releases: new Map(),
       updateGroups: new Map(),
+      packageUpdates: new Map(),
       limits: new Map(),
       projects: new Map(),
       projectRevisions: new Map(),

@@ -2,7 +2,11 @@ import type { ClusterSnapshot } from '@muster/core';
 import type { UpdateGroupPatch } from '@muster/protocol';
 import { rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
-import { updateGroupName, updateGroupPatch } from '@muster/protocol/schemas/update-schemas';
+import {
+  packageActionRequest,
+  updateGroupName,
+  updateGroupPatch,
+} from '@muster/protocol/schemas/update-schemas';
 import type { ClusterAuthServices } from '../access/cluster-access.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -19,6 +23,7 @@ import { previewReboot, requestReboot } from './write-reboot.ts';
 import { renderOutdatedUnits } from './render-outdated.ts';
 import { renderAbsentUpdateRows, renderOsUpdates } from './render-updates.ts';
 import { writeUpdateGroup } from './write-group.ts';
+import { actOnPackageRollout } from './write-packages.ts';
 
 export function osUpdateHandlers(
   context: ApiContext,
@@ -30,8 +35,7 @@ export function osUpdateHandlers(
     exchange: HttpExchange,
     patch: UpdateGroupPatch | null,
   ): Promise<void> => {
-    const name = validateBody(updateGroupName, exchange.params['group'], 'the name of a group');
-    sendJson(exchange.res, 200, await writeUpdateGroup(writer(exchange), name, patch));
+    sendJson(exchange.res, 200, await writeUpdateGroup(writer(exchange), groupOf(exchange), patch));
   };
   return {
     '/v1/machines/{id}/reboot': {
@@ -71,14 +75,27 @@ export function osUpdateHandlers(
         changeGroup(exchange, await readValidJson(exchange, updateGroupPatch)),
       DELETE: (exchange) => changeGroup(exchange, null),
     },
+    '/v1/updates/{group}/packages': {
+      POST: async (exchange) => {
+        const { action } = await readValidJson(exchange, packageActionRequest);
+        const body = await actOnPackageRollout(writer(exchange), groupOf(exchange), action);
+        sendJson(exchange.res, 200, body);
+      },
+    },
   };
+}
+
+function groupOf({ params }: HttpExchange): string {
+  return validateBody(updateGroupName, params['group'], 'the name of a group');
 }
 
 /** Whether a machine with a member of etcd has to reboot. Otherwise the members need not be asked. */
 function concernsEtcd({ machines, maintenance }: ClusterSnapshot): boolean {
   return [...machines.values()].some(({ id, system }) => {
     const hasToReboot =
-      system?.rebootNeed === 'yes' || maintenance.get(id)?.task?.type === 'reboot';
+      system?.rebootNeed === 'yes' ||
+      (system?.packages?.plan.length ?? 0) > 0 ||
+      maintenance.get(id)?.task?.type === 'reboot';
     return hasToReboot && system?.etcdMembers?.length !== 0;
   });
 }

@@ -33,12 +33,21 @@ export const osUpdateOperations = {
       summary: 'Turns the OS updates of a group on, changes their settings, or pauses them.',
       body: updates.updateGroupPatch,
       responses: { 200: updates.updateGroupResponse },
-      errors: ['conflict', 'not-found', 'older-version', 'store-full'],
+      errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
     },
     DELETE: {
       summary: 'Turns the OS updates of a group off, so that its machines reboot only on request.',
       responses: { 200: updates.updateGroupResponse },
       errors: ['conflict', 'not-found'],
+    },
+  },
+  '/v1/updates/{group}/packages': {
+    POST: {
+      changesUnits: true,
+      summary: "Starts, accepts or abandons the rollout of a group's package updates.",
+      body: updates.packageActionRequest,
+      responses: { 200: updates.packageActionResponse },
+      errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
     },
   },
 } as const satisfies OperationsByPath;

@@ -15,6 +15,7 @@ import type {
 import type { OsUpdatesBody } from '@muster/protocol';
 import { renderMachineNames } from '../machines/machine-names.ts';
 import { renderDrainProgress } from '../render/drain.ts';
+import { renderMachinePackages, renderPackageRollout } from './render-packages.ts';
 
 type Row = OsUpdatesBody['machines'][number];
 
@@ -50,6 +51,11 @@ export function renderOsUpdates(
     groups: [...updateGroups.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .map((group) => renderUpdateGroup(group, now.at)),
+    ...(snapshot.packageUpdates.size > 0 && {
+      packageRollouts: [...snapshot.packageUpdates.values()]
+        .sort((a, b) => (a.group < b.group ? -1 : 1))
+        .map((updates) => renderPackageRollout(snapshot, updates)),
+    }),
     machines: [...rows.values()].sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1)),
   };
 }
@@ -96,6 +102,7 @@ function machineRow(snapshot: ClusterSnapshot, machine: Machine): Row {
     of: 0,
     why: rebootNeed === 'unknown' ? why : null,
     problem: null,
+    ...renderMachinePackages(snapshot, machine),
   };
 }
 
@@ -127,6 +134,7 @@ function taskRow(
     why: null,
     problem,
     ...(ailment === undefined ? {} : { ailment }),
+    ...(present?.packages && { packages: present.packages }),
   };
 }
 

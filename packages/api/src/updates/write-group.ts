@@ -4,13 +4,14 @@ import {
   NotFoundError,
   parseUpdateWindow,
 } from '@muster/core';
-import type { Origin, UpdateGroup } from '@muster/core';
+import type { ClusterSnapshot, Origin, PackageUpdates, UpdateGroup } from '@muster/core';
 import type { UpdateGroupPatch, UpdateGroupWrittenBody } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteContext } from '../http/context.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { renderUpdateGroup } from './render-updates.ts';
+import { changePackageUpdates, withPackageSettings } from './write-packages.ts';
 
 /** @param patch - null turns the updates of the group off */
 export async function writeUpdateGroup(
@@ -26,7 +27,15 @@ export async function writeUpdateGroup(
   const isSetting = Object.keys(patch ?? {}).some((key) => key !== 'isPaused');
   const { units, clock, origin } = writer;
   const message = `the group ${name} is being changed by others, try again`;
-  return retryWithSnapshot(writer, message, async (snapshot) => {
+  const settings = patch ?? { install: null };
+  const packagesIn = (snapshot: ClusterSnapshot): PackageUpdates | null =>
+    withPackageSettings(snapshot, name, settings, clock.now());
+  let changesPackages = false;
+  const body = await retryWithSnapshot(writer, message, async (snapshot) => {
+    // Settings of packages are checked before anything is written.
+    changesPackages =
+      ('install' in settings || 'soakMs' in settings) &&
+      (packagesIn(snapshot) !== null || snapshot.packageUpdates.has(name));
     const stored = snapshot.updateGroups.get(name);
     if (isSetting) assertFeatureSupported(snapshot, 'reboots');
     else if (stored === undefined) {
@@ -42,6 +51,9 @@ export async function writeUpdateGroup(
     const group = next && renderUpdateGroup({ ...next, name, modRevision: revision }, clock.now());
     return { revision, group };
   });
+  // This comes second, so that no installation begins before its window is stored.
+  if (!changesPackages) return body;
+  return { ...body, revision: await changePackageUpdates(writer, name, packagesIn) };
 }
 
 function patched(

@@ -144,6 +144,7 @@ export class ClusterInMemory {
       restore: null,
       releases: new Map(),
       updateGroups: new Map(),
+      packageUpdates: new Map(),
       limits: new Map(),
       projects: new Map(),
       projectRevisions: new Map(),

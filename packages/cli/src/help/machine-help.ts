@@ -142,16 +142,26 @@ export const machineHelp = {
   },
   'updates set': {
     details:
-      'slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes zone or window.',
+      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 1h). slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes zone or window.',
     examples: [
       ['updates set slots=1', 'reboots one machine after the other, at any time'],
+      ['updates set install=all soak=12h window=02:00/4h', 'also installs packages, at night'],
       ["updates set 'window=Sat 02:00/4h Europe/Berlin'", 'reboots only early on Saturdays'],
       ['updates set workers slots=3 zone=az', 'sets this for machines with update-group=workers'],
     ],
   },
   'updates pause': { examples: [['updates pause', 'pauses the group default']] },
   'updates resume': { examples: [['updates resume workers', 'resumes this group']] },
-  'updates off': { examples: [['updates off', 'turns automatic reboots off']] },
+  'updates start': {
+    details:
+      'The machines download their updates and install them in turn. The first one still has to pass its soak. A rollout that is under way keeps its versions. After a failure, the machine that has failed goes first.',
+    examples: [['updates start', 'updates the group default now']],
+  },
+  'updates accept': {
+    examples: [['updates accept', 'ends the soak, or continues after a false alarm']],
+  },
+  'updates abandon': { examples: [['updates abandon', 'keeps the packages from the others']] },
+  'updates off': { examples: [['updates off', 'turns automatic updates off']] },
   machine: {
     examples: [['machine forget 1a2b3c4d', 'removes the records of a machine that is gone']],
   },

@@ -6,6 +6,7 @@ import { formatTable } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
 import { outdatedUnitLines } from './outdated-lines.ts';
+import { packageLines, packageSettings } from './package-lines.ts';
 
 export type MachineOsUpdateRow = OsUpdatesBody['machines'][number];
 type Group = OsUpdatesBody['groups'][number];
@@ -16,25 +17,30 @@ export function osUpdateStatusLines(
   now: number,
   hasColour: boolean,
 ): string[] {
-  const { groups, machines, absent = [] } = body;
+  const { groups, machines, absent = [], packageRollouts: rollouts = [] } = body;
   const nameOf = hostnameLookup(body);
   const inUse = [...machines, ...absent].flatMap(({ group }) => group ?? []);
   const names = [...new Set([...groups.map(({ name }) => name), ...inUse])].sort();
   const groupRows = names.map((name) => {
     const group = groups.find((each) => each.name === name);
     const own = machines.filter((each) => each.group === name);
+    const stopped = rollouts.find((each) => each.group === name && each.stage === 'stopped');
+    const stoppedAt = stopped?.canary?.machine;
     return [
       name,
       String(group?.slots ?? '-'),
       group?.windowState ?? '-',
-      groupState(group, own, absent.filter((each) => each.group === name).length, nameOf),
+      groupState(group, own, absent.filter((each) => each.group === name).length, {
+        nameOf,
+        stoppedAt,
+      }),
     ];
   });
   const ifSeveral = (cell: string): string[] => (names.length > 1 ? [cell] : []);
   const rows = machines.map((each) => [
     nameOf(each.machine),
     ...ifSeveral(each.group),
-    stateCell(each),
+    stateCell(each, rollouts.find(({ canary }) => canary?.machine === each.machine)?.stage),
     ageText(each.since, now),
     escapeControls(
       `${each.version ?? '-'}${each.nextVersion === null ? '' : ` -> ${each.nextVersion}`}`,
@@ -56,6 +62,7 @@ export function osUpdateStatusLines(
     ...formatTable(['GROUP', 'SLOTS', 'WINDOW', 'STATE'], groupRows, hasColour),
     '',
     ...formatTable(header, [...rows, ...absentRows], hasColour),
+    ...packageLines(body, { nameOf, now, hasColour }),
     ...outdatedUnitLines(body, nameOf),
   ];
 }
@@ -71,15 +78,21 @@ export function rebootStatusLines(body: OsUpdatesBody): string[] {
     );
 }
 
-export function updateGroupLines(name: string, group: Group | null): string[] {
+export function updateGroupLines(
+  name: string,
+  group: Group | null,
+  body?: OsUpdatesBody,
+): string[] {
   if (group === null)
     return [`Updates of the group ${name} are off: no machine of it is rebooted unasked.`];
   const { slots, zone, window, settleMs, paused, windowState } = group;
+  const rollout = body?.packageRollouts?.find((each) => each.group === name && each.install);
   const settings = [
     `slots=${slots}`,
     ...(zone === null ? [] : [`zone=${zone}`]),
     ...(window === null ? [] : [`window="${window}"`]),
     `settle=${formatTimeSpan(settleMs).replaceAll(' ', '')}`,
+    ...(rollout === undefined ? [] : [packageSettings(rollout)]),
   ];
   return [
     `Updates of the group ${name} are ${paused === null ? 'on' : 'paused'}: ${settings.join(' ')}`,
@@ -108,20 +121,23 @@ function groupState(
   group: Group | undefined,
   machines: readonly MachineOsUpdateRow[],
   absent: number,
-  nameOf: (id: string) => string,
+  { nameOf, stoppedAt }: { nameOf: (id: string) => string; stoppedAt: string | undefined },
 ): TableCell {
   const current = machines.filter(({ state }) => state === 'updated').length;
   const count = `${current} of ${machines.length + absent} current${absent === 0 ? '' : `, ${absent} absent`}`;
-  const unwell = machines.find(({ problem }) => problem !== null);
+  const unwell = stoppedAt ?? machines.find(({ problem }) => problem !== null)?.machine;
   if (unwell !== undefined)
-    return { text: `${count}, stopped at ${nameOf(unwell.machine)}`, colour: 'red' };
+    return { text: `${count}, stopped at ${nameOf(unwell)}`, colour: 'red' };
   if (group === undefined) return `${count}, off until \`musterctl updates set\``;
   return group.paused === null
     ? count
     : { text: `${count}, paused by ${group.paused.by}`, colour: 'yellow' };
 }
 
-function stateCell({ state, problem, task }: MachineOsUpdateRow): TableCell {
+/** @param stage - that of the package rollout whose canary the machine is */
+function stateCell({ state, problem, task }: MachineOsUpdateRow, stage?: string): TableCell {
+  if (stage === 'stopped' && task !== 'reboot') return { text: 'failed', colour: 'red' };
+  if (stage === 'soaking') return { text: 'soaking', colour: 'yellow' };
   // Say "current", because `updated` only means that no reboot is needed.
   if (state === 'updated') return 'current';
   if (problem !== null) return { text: state, colour: 'red' };

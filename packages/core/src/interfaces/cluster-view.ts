@@ -11,6 +11,7 @@ import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Rebalance, RequestedMoves } from '../model/move.ts';
 import type { AlertState, NotifySettings } from '../model/notify.ts';
+import type { PackageUpdates } from '../model/package-updates.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { AcmeAccount, ProxyReport, RouteHost } from '../model/route.ts';
 import type { TimerRecord } from '../model/timer.ts';
@@ -93,6 +94,8 @@ export interface ClusterSnapshot {
   /** Mod revision of `last-cordon`. 0 if no machine has ever been cordoned. */
   readonly lastCordon: Revision;
   readonly updateGroups: ReadonlyMap<string, UpdateGroup>;
+  /** The installation of packages, by update group. */
+  readonly packageUpdates: ReadonlyMap<string, PackageUpdates>;
   readonly projects: ReadonlyMap<string, Project>;
   /** The limits, by project. `allProjectLimits` adds the projects whose record is corrupt. */
   readonly limits: ReadonlyMap<string, StoredLimits>;

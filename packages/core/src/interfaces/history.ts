@@ -7,6 +7,7 @@ import type { Credential } from '../model/credential.ts';
 import type { StickyPin } from '../model/pin.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
+import type { PackageUpdates } from '../model/package-updates.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { Origin, Revision, Unit } from '../model/unit.ts';
 import type { UpdateGroup } from '../model/update.ts';
@@ -75,6 +76,7 @@ export type RecordChange = { readonly index: number } & (
   | BeforeAndAfter<'project', Project, 'project'>
   | BeforeAndAfter<'revision', ProjectRevision>
   | BeforeAndAfter<'updates', UpdateGroup, 'group'>
+  | BeforeAndAfter<'packages', PackageUpdates, 'group'>
   | { readonly type: 'audit'; readonly entries: readonly RemovalAuditEntry[] }
   /** The transaction wrote a record that cannot be parsed. */
   | { readonly type: 'corrupt'; readonly key: string; readonly problem: string }

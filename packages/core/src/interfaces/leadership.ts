@@ -8,6 +8,7 @@ import type { MachineLoss } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { AlertState } from '../model/notify.ts';
+import type { PackageUpdates } from '../model/package-updates.ts';
 import type { Project } from '../model/project.ts';
 import type { RouteHost } from '../model/route.ts';
 import type { TimerWrite } from '../model/timer.ts';
@@ -80,6 +81,8 @@ export interface RebootTaskWrite {
   readonly group: { readonly name: string; readonly modRevision: Revision };
   /** The expected mod revision of `last-cordon`. Each step bumps it, which serialises the steps. */
   readonly lastCordon: Revision;
+  /** The group's new record, with the expected mod revision, if the step changes it too. */
+  readonly packages?: PackageUpdates;
 }
 
 /** One write of a rollout. It succeeds only if the project still has `project.modRevision`. */
@@ -159,6 +162,8 @@ export interface Leadership {
   /** Not atomic: after a `conflict`, the units without a conflict have still been written. */
   writeSurgeCopies(writes: readonly UnitWrite[]): Promise<CommitResult>;
   writeTask(change: RebootTaskWrite): Promise<CommitResult>;
+  /** Replaces the record if it still has `updates.modRevision`. */
+  writePackageUpdates(updates: PackageUpdates): Promise<CommitResult>;
   /** Not atomic: after a `conflict`, the units without a conflict have still been written. */
   writeRollout(step: RolloutWrite): Promise<CommitResult>;
   /**

@@ -12,6 +12,7 @@ import type { Maintenance } from '../model/maintenance.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
 import type { RouteClaimWrite } from '../model/route.ts';
 import type { Policy } from '../model/cluster.ts';
+import type { PackageUpdates } from '../model/package-updates.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Restore } from '../recovery/restore.ts';
@@ -147,6 +148,12 @@ export interface UnitRegistry {
   writeUpdateGroup(
     name: string,
     group: Omit<UpdateGroup, 'name' | 'modRevision'> | null,
+    expect: Revision,
+  ): Promise<UnitWriteResult>;
+  /** Writes the package updates of a group, or removes them if `updates` is null. */
+  writePackageUpdates(
+    group: string,
+    updates: PackageUpdates | null,
     expect: Revision,
   ): Promise<UnitWriteResult>;
   /** Writes up to 60 pins in each transaction, and ends at the first one that has a conflict. */

@@ -30,6 +30,7 @@ const firstVersions = {
   dataMoves: 15,
   atomic: 16,
   forgetRuns: 16,
+  packages: 17,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -45,8 +45,9 @@ export interface Capacity {
  * - 14: surge copies, `stage` in `change/<name>`, and `isStandby` in addresses
  * - 15: route settings in addresses, `connect` in `limits/<project>`, and `etcd` in `policy`
  * - 16: `isAtomic` in `revision/<project>/<n>`, and `notUndone` in `project/<name>`
+ * - 17: `packages/<group>`, and `packages` in a machine's `system`
  */
-export const recordVersion = 16;
+export const recordVersion = 17;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

@@ -1,3 +1,4 @@
+import type { PackageReport } from './package-updates.ts';
 import type { Origin, Revision } from './unit.ts';
 
 /** Whether a reboot is needed. `unknown`, as before the second poll, never counts as `yes`. */
@@ -22,8 +23,12 @@ export interface MachineOsStatus {
   readonly staysUp?: string;
   /** Ids of the members of etcd that run here. Absent if that is not known. */
   readonly etcdMembers?: readonly string[];
-  /** Failed units of the host, sorted. They are only read while the machine has to reboot. */
+  /** Failed units of the host, sorted. They are only read during a reboot, and on a canary. */
   readonly failedUnits?: readonly string[];
+  /** The system installs its packages with apt. */
+  readonly hasApt?: true;
+  /** Present while the machine's update group installs packages. */
+  readonly packages?: PackageReport;
   /** Absent if no unit runs replaced files, and with an older musterd. It never causes a reboot. */
   readonly outdated?: OutdatedReport;
 }

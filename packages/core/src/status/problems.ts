@@ -16,6 +16,12 @@ import {
   findUnwritableDisks,
 } from './machine-problems.ts';
 import {
+  findFailingApt,
+  findOverdueUpdates,
+  findStoppedPackageRollouts,
+  findUnattendedUpgrades,
+} from './package-problems.ts';
+import {
   findDuplicateCluster,
   findKeptCredentials,
   findKeptUnits,
@@ -111,6 +117,7 @@ const finders = {
   },
   'maintenance-waits': findStuckEtcdMaintenance,
   'update-stopped': findHaltedOsUpdates,
+  'packages-stopped': findStoppedPackageRollouts,
   'machine-stray': findUnrestoredMachines,
   'machine-absent': findAbsentMachines,
   'disk-unwritable': findUnwritableDisks,
@@ -184,6 +191,9 @@ const finders = {
   'volume-not-kept': findUnkeptVolumes,
   'images-differ': findDifferingImages,
   'podman-too-old': findUnsupportedKeys,
+  'updates-overdue': findOverdueUpdates,
+  'apt-failing': findFailingApt,
+  'unattended-upgrades': findUnattendedUpgrades,
 } satisfies Record<string, ProblemFinder>;
 
 export type ClusterProblemCode = keyof typeof finders;
@@ -194,6 +204,7 @@ export const clusterProblemCodes: readonly string[] = Object.keys(finders);
 export const hiddenInHold: ReadonlySet<string> = new Set<ClusterProblemCode>([
   'brake-on',
   'update-stopped',
+  'packages-stopped',
   'machine-absent',
   'files-few-copies',
   'proxy-down',

@@ -7,6 +7,7 @@ import type {
   Machine,
   OperatorMetadata,
   Maintenance,
+  PackageUpdates,
   Policy,
   Rebalance,
   Revision,
@@ -49,6 +50,7 @@ export const eventTypes = [
   'reboot-problem',
   'reboot-ended',
   'updates-changed',
+  'packages-changed',
   'loss-accepted',
   'machine-forgotten',
   'brake-on',
@@ -115,7 +117,9 @@ export type MaintenanceEventType =
   | 'machine-drained'
   | Extract<EventType, `reboot-${string}`>;
 
-type GroupFacts = Required<BodyOf<typeof updateGroupPatch>> & { readonly name: string };
+type GroupFacts = Required<Omit<BodyOf<typeof updateGroupPatch>, 'install' | 'soakMs'>> & {
+  readonly name: string;
+};
 type RebalanceFacts = Pick<Rebalance, 'limit' | 'atOnce' | 'moved'>;
 
 interface EventOf<Type extends EventType, Details> {
@@ -157,6 +161,10 @@ type EventDetails =
   | EventOf<'run-begun', { id: string; program: string | null }>
   | ChangeOf<'home-changed', { readonly machine: string }>
   | ChangeOf<'updates-changed', GroupFacts>
+  | ChangeOf<
+      'packages-changed',
+      Pick<PackageUpdates, 'group' | 'soakMs' | 'begun'> & { install: string | null; stage: string }
+    >
   | EventOf<'certificate-issued' | 'certificate-revoked', Pick<Identity, 'name' | 'role' | 'token'>>
   | ChangeOf<'brake-on' | 'brake-off', Pick<Brake, 'isOn' | 'machines'>>
   | EventOf<'leader-elected' | 'leader-lost', { apiUrl: string | null }>

@@ -1,4 +1,5 @@
 import * as Type from '@sinclair/typebox';
+import { installScopes, packageStates } from '@muster/core';
 import { outdatedResponse } from './outdated-schemas.ts';
 import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
@@ -42,9 +43,16 @@ const settings = {
   settleMs: uint({ description: 'How long a machine must stay healthy after its reboot.' }),
 };
 
+const packageSettings = {
+  install: nullable(enumOf(installScopes), {
+    description: 'Which updates of apt packages muster installs. null: none.',
+  }),
+  soakMs: uint({ description: 'How long the first machine serves with new packages, alone.' }),
+};
+
 export const updateGroupPatch = strictObject(
   {
-    ...Type.Partial(Type.Object(settings)).properties,
+    ...Type.Partial(Type.Object({ ...settings, ...packageSettings })).properties,
     isPaused: optionalBoolean(
       'Pauses or resumes the updates. Alone, it does not create the group.',
     ),
@@ -69,8 +77,78 @@ export const updateGroupResponse = Type.Object(
   { title: 'UpdateGroupWritten' },
 );
 
+export const packageAction = enumOf(['start', 'accept', 'abandon'], {
+  description:
+    '`start`: roll the updates out now, without the window. `accept`: let the others follow the canary. `abandon`: wait for newer versions.',
+});
+
+export const packageActionRequest = strictObject(
+  { action: packageAction },
+  { title: 'PackageActionRequest' },
+);
+
+export const packageActionResponse = Type.Object({ revision }, { title: 'PackageActionDone' });
+
+const time = (description: string) =>
+  nullable(Type.Number(), { description: `${description}, in ms since the epoch.` });
+
+const packageRollout = Type.Object({
+  group: updateGroupName,
+  ...packageSettings,
+  frozenAt: Type.Number({ description: 'When the machines were last asked to download updates.' }),
+  stage: enumOf([
+    'downloading',
+    'waiting',
+    'installing',
+    'soaking',
+    'stopped',
+    'abandoned',
+    'done',
+  ]),
+  pending: Type.Array(machine, {
+    description: 'The machines that have not finished their update.',
+  }),
+  canary: nullable(
+    Type.Object({
+      machine,
+      packages: Type.Record(Type.String(), Type.String(), {
+        description: 'The versions that no machine has soaked, by package.',
+      }),
+      soakEndsAt: time('When its soak ends, once that has begun'),
+      othersFollowAt: time('When the next machine can begin, if there is one'),
+      notExercised: Type.Array(Type.String(), {
+        description: 'The templates and services that do not run there, or that failed before.',
+      }),
+      failure: nullableString('Why the rollout has stopped.'),
+    }),
+  ),
+});
+
+const machinePackages = Type.Object(
+  {
+    state: enumOf(packageStates, {
+      description:
+        '`unavailable`: it has no packages from the last freeze. `booted`: it has installed them and rebooted.',
+    }),
+    changes: Type.Array(
+      Type.Object({
+        name: Type.String(),
+        from: nullableString('null: it is a new dependency.'),
+        to: Type.String(),
+        isSecurity: Type.Boolean(),
+      }),
+    ),
+    keptBack: Type.Array(Type.String(), {
+      description: 'Packages that are held, or whose update would remove others.',
+    }),
+    error: nullableString('Why the download or the installation has failed.'),
+  },
+  { description: 'Present if its group has `install`.' },
+);
+
 export const osUpdatesResponse = snapshotResponse('Updates', {
   groups: Type.Array(group, { description: 'The groups whose updates are on. Sorted.' }),
+  packageRollouts: optionalList(packageRollout, 'The groups that install packages. Sorted.'),
   machines: Type.Array(
     Type.Object({
       machine,
@@ -93,6 +171,7 @@ export const osUpdatesResponse = snapshotResponse('Updates', {
         description: 'Stops the group until the machine has passed its check.',
       }),
       ailment: optionalString('If it did not become healthy: the `why` that `problem` quotes.'),
+      packages: Type.Optional(machinePackages),
     }),
     {
       description:

@@ -13,6 +13,7 @@ import type {
   RequestedMove,
   Revision,
   RolloutWrite,
+  PackageUpdates,
   RebootTaskWrite,
   TimerWrite,
   UnitWrite,
@@ -36,6 +37,7 @@ import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeLeader } from '../records/leader-codec.ts';
 import { encodeMaintenance } from '../records/maintenance-codec.ts';
 import { encodeRequestedMoves, encodeRebalance } from '../records/move-codec.ts';
+import { encodePackageUpdates } from '../records/package-codec.ts';
 import { encodeNotified } from '../records/notify-codec.ts';
 import { rolloutWrites } from '../records/project-writes.ts';
 import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts';
@@ -183,6 +185,11 @@ export class EtcdLeadership implements Leadership {
 
   async writeTask(change: RebootTaskWrite): Promise<CommitResult> {
     return this.#one(rebootTaskWrite(this.#options.keys, change));
+  }
+
+  async writePackageUpdates(updates: PackageUpdates): Promise<CommitResult> {
+    const key = this.#options.keys.packages(updates.group);
+    return this.#one(recordWrite(key, updates.modRevision, updates, encodePackageUpdates));
   }
 
   async writeRollout(step: RolloutWrite): Promise<CommitResult> {
@@ -430,21 +437,24 @@ function toResult({ type }: WriteOutcome): CommitResult {
 
 function rebootTaskWrite(
   keys: EtcdKeyBuilder,
-  { record, machineRevision, group, lastCordon }: RebootTaskWrite,
+  { record, machineRevision, group, lastCordon, packages }: RebootTaskWrite,
 ): ConditionalWrite {
   const key = keys.maintenance(record.machine);
   const nonce = newNonce();
   const isEmpty = (record.cordon ?? record.task ?? record.futileReboots) === undefined;
+  const packagesKey = keys.packages(group.name);
   return {
     expect: new Map([
       [key, record.modRevision],
       [keys.machine(record.machine), machineRevision],
       [keys.updates(group.name), group.modRevision],
       [keys.lastCordon, lastCordon],
+      ...(packages ? [[packagesKey, packages.modRevision] as const] : []),
     ]),
     ops: [
       isEmpty ? remove(key) : put(key, encodeMaintenance(record, nonce)),
       put(keys.lastCordon, JSON.stringify({ nonce })),
+      ...(packages ? [put(packagesKey, encodePackageUpdates(packages, nonce))] : []),
     ],
     nonce,
   };

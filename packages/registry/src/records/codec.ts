@@ -35,6 +35,7 @@ import {
   readOnceJobRun,
 } from './run-codec.ts';
 import * as field from './fields.ts';
+import { readPackageReport } from './package-codec.ts';
 import { namedCodec, pickFields, singletonCodec } from './table-codec.ts';
 
 /*
@@ -220,6 +221,8 @@ const systemFields: field.FieldReaderTable<MachineOsStatus> = {
     }),
   ),
   goesDown: field.trueOrAbsent,
+  hasApt: field.trueOrAbsent,
+  packages: field.optional(readPackageReport),
 };
 
 const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>> = {

@@ -12,6 +12,7 @@ import { parseLimits, parseProject, parseProjectRevision } from './project-codec
 import { parseMaintenance, parseServerTurn } from './maintenance-codec.ts';
 import { parseRequestedMoves, parseRebalance } from './move-codec.ts';
 import { parseNotified, parseNotify } from './notify-codec.ts';
+import { parsePackageUpdates } from './package-codec.ts';
 import { parseKeptCopyRelease, parseRestore } from './restore-codec.ts';
 import {
   parseAcmeAccount,
@@ -101,6 +102,10 @@ export const recordKinds = {
   told: namedRecordKind(['told', 'machine'], (_, s) => asText(s), {}),
   updates: namedRecordKind(['updates', 'group'], parseUpdateGroup, {
     field: 'updateGroups',
+    hasEvents,
+  }),
+  packages: namedRecordKind(['packages', 'group'], parsePackageUpdates, {
+    field: 'packageUpdates',
     hasEvents,
   }),
   project: namedRecordKind(['project', 'project'], parseProject, { field: 'projects', hasEvents }),

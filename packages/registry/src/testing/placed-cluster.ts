@@ -86,6 +86,7 @@ export class PlacedCluster {
         return units.writeLosses(losses);
       },
       writeUpdateGroup: (name, group, expect) => units.writeUpdateGroup(name, group, expect),
+      writePackageUpdates: (...write) => units.writePackageUpdates(...write),
       writeMoves: async (moves, expect) => {
         await this.beforeWrite();
         return units.writeMoves(moves, expect);

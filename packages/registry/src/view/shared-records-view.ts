@@ -3,6 +3,7 @@ import type {
   Address,
   Credential,
   Machine,
+  PackageUpdates,
   ParseResult,
   StickyPin,
   WatchedRecords,
@@ -13,6 +14,7 @@ import type { BundleReplicas, Bundle } from '@muster/core/files';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { parseMachine } from '../records/codec.ts';
 import { parseAddress, parseCredential, parsePin } from '../records/discovery-codec.ts';
+import { parsePackageUpdates } from '../records/package-codec.ts';
 import { parseLimits } from '../records/project-codec.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
 import { parseBundleReplicas, parseBundle } from '../records/bundle-codec.ts';
@@ -29,8 +31,8 @@ import type { InformerOptions, WatchContext } from './informer.ts';
 const checkDelayMsPerAddress = 10;
 
 /**
- * Watches all addresses, credentials, pins, bundles and their replicas for one machine. It is
- * separate from the agent's watch, so that changes on other machines do not wake the agent. The
+ * Watches all addresses, credentials, pins, bundles, their replicas and package updates for one
+ * machine. It is separate from the agent's watch, so that changes on other machines do not wake the agent. The
  * hosts of routes have a watch of their own, which only ingress machines open. So have the limits
  * of projects and the machines, for network isolation.
  */
@@ -44,6 +46,8 @@ export class SharedRecordsView {
   readonly #acme = new RecordSet<AcmeAccount>();
   readonly #limits = new RecordSet<StoredLimits>();
   readonly #machines = new RecordSet<Machine>();
+  readonly #packageUpdates = new RecordSet<PackageUpdates>();
+  readonly packageUpdates: WatchedRecords<PackageUpdates>;
   readonly limits: WatchedRecords<StoredLimits>;
   readonly machines: WatchedRecords<Machine>;
   readonly addresses: WatchedRecords<Address>;
@@ -77,6 +81,7 @@ export class SharedRecordsView {
     this.pins = common.add(this.#pins, keys.range('home'));
     this.bundleReplicas = common.add(this.#bundleReplicas, singleKeyRange(keys.keepers));
     this.bundles = common.add(this.#bundles, keys.range('tree'));
+    this.packageUpdates = common.add(this.#packageUpdates, keys.range('packages'));
     this.routes = entry.add(this.#routes, keys.range('route'));
     this.acme = entry.add(this.#acme, singleKeyRange(keys.acme));
   }
@@ -106,6 +111,9 @@ export class SharedRecordsView {
       problem = this.#acme.put('acme', stored && parseAcmeAccount(stored));
     } else if (path.type === 'limits') {
       problem = this.#limits.put(path.project, stored && parseLimits(path.project, stored));
+    } else if (path.type === 'packages') {
+      const { group } = path;
+      problem = this.#packageUpdates.put(group, stored && parsePackageUpdates(group, stored));
     } else if (path.type === 'machine') {
       problem = this.#machines.put(path.machine, stored && parseMachine(path.machine, stored));
     }

@@ -55,6 +55,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     restore: null,
     releases: new Map(),
     updateGroups: new Map(),
+    packageUpdates: new Map(),
     limits: new Map(),
     projects: new Map(),
     projectRevisions: new Map(),

@@ -1,5 +1,5 @@
-import { rebootWindowState } from '@muster/core';
-import type { ClusterSnapshot, EtcdMember, RebootTaskWrite } from '@muster/core';
+import { osUpdatesRequester, rebootWindowState } from '@muster/core';
+import type { ClusterSnapshot, EtcdMember, MaintenanceTask, RebootTaskWrite } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootDecision } from '../reboots/context.ts';
 import { decideReboots } from '../reboots/decide-reboots.ts';
@@ -40,7 +40,7 @@ export class RebootCoordinator {
     const { decided, wakeAt } = this.#decide(model);
     const step = firstStep(decided);
     if (step === undefined) return wakeAt;
-    const change = changeOf(model.snapshot, step);
+    const change = rebootTaskWrite(model.snapshot, step.id, step.task.group, step);
     if ((await leadership.writeTask(change)) !== 'committed')
       return clock.monotonic() + probeEveryMs;
     const { id: machine, next, why } = step;
@@ -105,10 +105,21 @@ function firstStep(decided: readonly Decided[]): Decided | undefined {
   return first?.next === undefined ? undefined : first;
 }
 
-function changeOf(snapshot: ClusterSnapshot, step: Decided): RebootTaskWrite {
-  const { id, task, next } = step;
+/** Returns the write that gives a machine of an update group its next task. */
+export function rebootTaskWrite(
+  snapshot: ClusterSnapshot,
+  id: string,
+  group: string,
+  step: Omit<RebootDecision, 'next' | 'why'> & { readonly next?: MaintenanceTask | null },
+): RebootTaskWrite {
+  const { next, packages } = step;
   const stored = snapshot.maintenance.get(id);
-  const { cordon, modRevision = 0 } = stored ?? {};
+  const { modRevision = 0 } = stored ?? {};
+  // A machine whose update has failed stays cordoned from its drain until its repair has begun.
+  const { origin } = stored?.task?.type === 'drain' && next?.type === 'reboot' ? stored.task : {};
+  const kept = stored?.cordon ?? (origin && { origin });
+  const cordon =
+    packages !== undefined && kept?.origin.by === osUpdatesRequester ? undefined : kept;
   const futileReboots = step.futileReboots ?? stored?.futileReboots;
   return {
     record: {
@@ -119,11 +130,9 @@ function changeOf(snapshot: ClusterSnapshot, step: Decided): RebootTaskWrite {
       modRevision,
     },
     machineRevision: snapshot.machines.get(id)?.modRevision ?? 0,
-    group: {
-      name: task.group,
-      modRevision: snapshot.updateGroups.get(task.group)?.modRevision ?? 0,
-    },
+    group: { name: group, modRevision: snapshot.updateGroups.get(group)?.modRevision ?? 0 },
     lastCordon: snapshot.lastCordon,
+    ...(packages && { packages }),
   };
 }
 

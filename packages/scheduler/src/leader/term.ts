@@ -20,6 +20,7 @@ import { PlanSelfCheck } from '../planner/self-check.ts';
 import { LaunchPacer, maxChangesFor } from './launch-pacer.ts';
 import type { PlanProblemLog } from './plan-problem-log.ts';
 import { Planner } from '../planner/planner.ts';
+import { PackageController } from './package-controller.ts';
 import { RebootCoordinator } from './reboot-coordinator.ts';
 import { RestoreController } from './restore-controller.ts';
 import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
@@ -93,6 +94,7 @@ export class LeaderTerm {
   readonly #failureDetector: FailureDetector;
   readonly #rollouts: RolloutController;
   readonly #reboots: RebootCoordinator;
+  readonly #packages: PackageController;
   readonly #restores: RestoreController;
   readonly #routes: RouteHostController;
   readonly #timers: TimerController;
@@ -119,6 +121,7 @@ export class LeaderTerm {
     this.#failureDetector = new FailureDetector(context);
     this.#rollouts = new RolloutController(context);
     this.#reboots = new RebootCoordinator(context);
+    this.#packages = new PackageController(context);
     this.#restores = new RestoreController(context);
     this.#routes = new RouteHostController(context);
     this.#timers = new TimerController(context);
@@ -169,10 +172,11 @@ export class LeaderTerm {
     if (isRestorePending(view.snapshot().restore))
       return this.#wakeTimer.set(await this.#restores.hold(read()));
     await endCredentialTrials(context, read);
+    const packagesAt = await this.#packages.advance(read);
     const rolloutsAt = await this.#rollouts.advance();
     const decided = await this.#failureDetector.check(read, (report) => this.#decide(report));
     const { plan, addresses, releases, brake, moves, revisions } = decided;
-    const wakeAt = earliestDeadline([plan.wakeAt, rolloutsAt, releases.wakeAt]);
+    const wakeAt = earliestDeadline([plan.wakeAt, rolloutsAt, packagesAt, releases.wakeAt]);
     this.#wakeTimer.set(wakeAt);
     this.#shared.report.log(plan);
     if (signal.aborted) return;

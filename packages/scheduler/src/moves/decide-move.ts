@@ -1,4 +1,5 @@
 import {
+  awaitedInstallation,
   processActivityOf,
   isActive,
   isHolder,
@@ -299,7 +300,8 @@ function machinesToReboot({ snapshot }: Model): ReadonlySet<string> {
   for (const { machine, task } of maintenance.values())
     if (task?.state === 'waiting') ids.add(machine);
   for (const machine of updateGroups.size === 0 ? [] : machines.values()) {
-    const isNeeded = machine.system?.rebootNeed === 'yes';
+    const isNeeded =
+      machine.system?.rebootNeed === 'yes' || awaitedInstallation(snapshot, machine.id);
     if (isNeeded && updateGroups.has(updateGroupOf(snapshot, machine))) ids.add(machine.id);
   }
   return ids;

@@ -35,6 +35,8 @@ export function rebalanceBlocker(model: Model): string | null {
     if (task?.state === 'draining') return `machine ${machine} is being drained`;
     if (task?.state === 'drained') return `machine ${machine} is drained, and has to be uncordoned`;
   }
+  for (const { canary } of snapshot.packageUpdates.values())
+    if (canary?.soak !== undefined) return `machine ${canary.machine} soaks new packages`;
   if (movesUnderWay(snapshot.moves).length > 0) return 'units are moved for other reasons';
   if (snapshot.brake?.isOn === true) return 'the brake is on, as many machines are absent';
   const [first, ...others] = [...absent].sort();

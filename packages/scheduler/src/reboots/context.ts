@@ -1,4 +1,4 @@
-import type { EtcdMember, RebootTask } from '@muster/core';
+import type { EtcdMember, PackageUpdates, RebootTask } from '@muster/core';
 import type { Model } from '../model/model.ts';
 
 /** The input for deciding the steps of reboots. */
@@ -31,6 +31,8 @@ export interface RebootDecision {
   readonly next?: RebootTask | null;
   /** Replaces `Maintenance.futileReboots`. Undefined leaves that field unchanged. */
   readonly futileReboots?: readonly number[];
+  /** The group's record with the machine's permission to install. It is written with `next`. */
+  readonly packages?: PackageUpdates;
   /** The reason for the wait or for the step. */
   readonly why: string;
 }

@@ -1,6 +1,7 @@
-import { machineRebootInfo } from '@muster/core';
+import { machineRebootInfo, osUpdatesRequester } from '@muster/core';
 import type { RebootTask } from '@muster/core';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
+import { canaryRank, needsRebootForPackages } from './package-rules.ts';
 import { decideRebootStep } from './steps.ts';
 
 /**
@@ -42,26 +43,29 @@ function rebootsOf({ model: { snapshot }, at }: RebootContext): Reboot[] {
   const update = {
     type: 'reboot',
     isUpdate: true,
-    origin: { by: 'updates', at },
+    origin: { by: osUpdatesRequester, at },
     state: 'waiting',
     since: at,
     units: 0,
   } as const;
   for (const machine of snapshot.machines.values()) {
-    if (machine.system?.rebootNeed !== 'yes' || tasks.has(machine.id)) continue;
+    const isNeeded = machine.system?.rebootNeed === 'yes';
+    if (tasks.has(machine.id) || !(isNeeded || needsRebootForPackages(snapshot, machine.id)))
+      continue;
     tasks.set(machine.id, { ...update, ...machineRebootInfo(snapshot, machine) });
   }
   return [...tasks].map(([id, task]) => ({ id, task }));
 }
 
-/** Sorts reboots that users requested first and abandoned ones last, then by zone and name. */
+/** Sorts requested reboots first and abandoned ones last, then as canaries, and by zone and name. */
 function inOrder({ model, givenUp }: RebootContext, reboots: readonly Reboot[]): Reboot[] {
   const keyed = reboots.map((reboot) => {
     const { id, task } = reboot;
     const name = `${task.zone ?? ''}\0${model.snapshot.machines.get(id)?.hostname ?? ''}\0${id}`;
-    return { reboot, rank: task.isUpdate === true ? givenUp.indexOf(id) : -2, name };
+    const rank = task.isUpdate === true ? givenUp.indexOf(id) : -2;
+    return { reboot, rank, asCanary: task.isUpdate === true ? canaryRank(model, id) : 0, name };
   });
   return keyed
-    .sort((a, b) => a.rank - b.rank || (a.name < b.name ? -1 : 1))
+    .sort((a, b) => a.rank - b.rank || a.asCanary - b.asCanary || (a.name < b.name ? -1 : 1))
     .map(({ reboot }) => reboot);
 }

@@ -84,7 +84,7 @@ function unitsOn({ hosts }: Model, id: string): string[] {
  * A skipped service counts as failing, because assignments do not say which units were up before a
  * reboot. If it was skipped before too, `failedBefore` excuses it.
  */
-function isFailing(model: Model, name: string, id: string): boolean {
+export function isFailing(model: Model, name: string, id: string): boolean {
   const condition = conditionOn(model, name, id);
   if (condition === 'skipped') return !hasJobFinished(model, name, id);
   return condition === 'restarting' || hasFailedOn(model, name, id);

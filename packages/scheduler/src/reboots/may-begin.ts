@@ -1,4 +1,5 @@
 import {
+  awaitedInstallation,
   unknownNextOsVersion,
   defaultRebootPolicy,
   machinesTooOldFor,
@@ -7,17 +8,23 @@ import {
 } from '@muster/core';
 import type { Reboot, RebootContext } from './context.ts';
 import { healthProblemAfterReboot } from './health.ts';
+import { isCanaryReboot, needsRebootForPackages, packageBlocker } from './package-rules.ts';
 
 /** Returns why an OS update may not reboot the machine now. Null for a reboot by a user. */
-export function osUpdateBlocker({ model, at }: RebootContext, { id, task }: Reboot): string | null {
+export function osUpdateBlocker({ model, at }: RebootContext, reboot: Reboot): string | null {
+  const [{ snapshot }, { id, task }] = [model, reboot];
   if (task.isUpdate !== true) return null;
-  const group = model.snapshot.updateGroups.get(task.group);
+  const group = snapshot.updateGroups.get(task.group);
   if (group === undefined) return `updates are off for the group ${task.group}`;
   if (group.paused !== undefined) return `updates were paused by ${group.paused.by}`;
+  const blocker = packageBlocker(snapshot, reboot);
+  if (blocker !== null) return blocker;
   const { isOpen, text } = rebootWindowState(group, at);
-  if (!isOpen) return `the window is ${text}`;
-  const need = model.snapshot.machines.get(id)?.system?.rebootNeed;
-  return need === 'no' ? 'it does not need a reboot any more' : null;
+  if (!isOpen && awaitedInstallation(snapshot, id)?.startedBy === undefined)
+    return `the window is ${text}`;
+  const need = snapshot.machines.get(id)?.system?.rebootNeed;
+  const isNeedless = need === 'no' && !needsRebootForPackages(snapshot, id);
+  return isNeedless ? 'it does not need a reboot any more' : null;
 }
 
 /**
@@ -37,7 +44,7 @@ export function rebootStartBlocker(
   return (
     osUpdateBlocker(context, reboot) ??
     groupBlocker(context, reboot, others) ??
-    clusterBlocker(context, others)
+    clusterBlocker(context, reboot, others)
   );
 }
 
@@ -60,7 +67,9 @@ function groupBlocker(
   if (others.length >= slots)
     return slots === 1 ? `${first.id} has the only slot` : `all ${slots} slots are taken`;
   if (reboot.task.state === 'rebooting') return null;
-  const isAlone = [reboot, ...others].some((each) => isFirstWithVersion(context, each));
+  const isAlone = [reboot, ...others].some(
+    (each) => isFirstWithVersion(context, each) || isCanaryReboot(context.model.snapshot, each),
+  );
   return isAlone ? `${first.id} comes first: a new version goes to one machine alone` : null;
 }
 
@@ -94,12 +103,17 @@ function isFirstWithVersion(
 
 function clusterBlocker(
   { model: { snapshot } }: RebootContext,
+  reboot: Reboot,
   others: readonly Reboot[],
 ): string | null {
   const { machines, maintenance, corrupt } = snapshot;
-  const unreadable = corrupt.find(({ key }) => /\/(?:maintenance|updates)\/[^/]+$/.test(key));
+  const unreadable = corrupt.find(({ key }) =>
+    /\/(?:maintenance|updates|packages)\/[^/]+$/.test(key),
+  );
   if (unreadable !== undefined) return `the record ${unreadable.key} does not parse`;
-  const drained = [...maintenance.values()].filter(({ task }) => task?.type === 'drain');
+  const drained = [...maintenance.values()].filter(
+    ({ machine, task }) => task?.type === 'drain' && machine !== reboot.id,
+  );
   const out = [...drained.map(({ machine }) => machine), ...others.map(({ id }) => id)];
   const total = machines.size + out.filter((id) => !machines.has(id)).length;
   if (out.length > 0 && out.length + 1 > total / 2) {

@@ -1,6 +1,9 @@
 import {
+  awaitedInstallation,
   defaultRebootPolicy,
   formatTimeSpan,
+  isInstallingPackages,
+  osUpdatesRequester,
   rebootLoopRemedy,
   machineRebootInfo,
   rebootWindowState,
@@ -11,6 +14,7 @@ import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { etcdRebootBlocker } from './etcd-rule.ts';
 import { unitsFailedBeforeReboot, healthProblemAfterReboot } from './health.ts';
 import { osUpdateBlocker, rebootStartBlocker } from './may-begin.ts';
+import { hasBegun, withPermission } from './package-rules.ts';
 import { pauseJobsForReboot } from './pause-jobs.ts';
 import { forecastDrain, unitRebootBlocker } from './staying-units.ts';
 
@@ -22,6 +26,7 @@ const blockedLimitMs = 5 * 60_000;
 const pauseLimitMs = 10_000;
 /** The timeout for a running job that is not a oneshot, since it may never exit. */
 const serviceLimitMs = 15 * 60_000;
+const installLimitMs = 3_600_000;
 const rebootLimitMs = 15 * 60_000;
 const checkLimitMs = 10 * 60_000;
 
@@ -42,6 +47,11 @@ export function decideRebootStep(
   if (task.state === 'checking') return check(context, reboot);
   if (task.state === 'waiting') return begin(context, reboot, others);
   const isPermitted = task.state === 'rebooting';
+  if (!isPermitted && isInstallingPackages(context.model.snapshot, id)) {
+    const why = 'it installs its packages';
+    if (!context.hasLasted(`${id} installing`, installLimitMs)) return { why };
+    return withProblem(task, why, `dpkg has not ended within ${formatTimeSpan(installLimitMs)}`);
+  }
   const isLate =
     (isPermitted || machine === undefined) &&
     context.hasLasted(`${id} down ${task.since}`, rebootLimitMs);
@@ -86,11 +96,14 @@ function blockerAfterDrain(
 function begin(context: RebootContext, reboot: Reboot, others: readonly Reboot[]): RebootDecision {
   const { model, at } = context;
   const { id, task } = reboot;
-  if (model.snapshot.maintenance.get(id)?.task?.type === 'drain') {
+  const stored = model.snapshot.maintenance.get(id)?.task;
+  const isRepair =
+    stored?.origin.by === osUpdatesRequester && awaitedInstallation(model.snapshot, id);
+  if (stored?.type === 'drain' && !isRepair)
     return { why: 'it was drained by hand: uncordon or reboot it' };
-  }
   const accepted = model.snapshot.maintenance.get(id)?.accepted;
-  if (accepted?.bootId === task.bootId && accepted.nextVersion === task.nextVersion) {
+  const isAccepted = accepted?.bootId === task.bootId && accepted.nextVersion === task.nextVersion;
+  if (isAccepted && awaitedInstallation(model.snapshot, id) === undefined) {
     return { why: 'it was taken as it is: `musterctl reboot` tries again' };
   }
   const why =
@@ -150,7 +163,20 @@ function prepare(
     return wait(context, reboot, blocker ?? 'it has not reported on its system yet');
   }
   const next = { ...task, ...facts, state: 'rebooting' as const, since: at };
-  return { next: window === null ? next : { ...next, window }, why: 'it may reboot' };
+  const permitted = { next: window === null ? next : { ...next, window }, why: 'it may reboot' };
+  return permitInstallation(context, reboot) ?? permitted;
+}
+
+/**
+ * Lets a drained machine install its packages, or returns null if it has none. The task then counts
+ * as requested by a user, so that neither a pause, the window nor a timeout ends it.
+ */
+function permitInstallation({ model, at }: RebootContext, reboot: Reboot): RebootDecision | null {
+  const updates = awaitedInstallation(model.snapshot, reboot.id);
+  const { isUpdate, ...task } = reboot.task;
+  if (updates === undefined || isUpdate !== true) return null;
+  const packages = withPermission(model, updates, reboot);
+  return { next: { ...task, since: at }, packages, why: 'it may install its packages' };
 }
 
 function awaitedJob(
@@ -174,8 +200,10 @@ function holdUp(
   const { id, task } = reboot;
   if (task.pausesJobs === true && hasLasted(`${id} paused in vain`, pauseLimitMs))
     return { next: unpaused(task), why };
-  // A machine that is rebooted again has not passed its check, and so keeps its slot.
-  const isBlocked = task.isRepeated !== true && blockerAfterDrain(context, reboot, down) !== null;
+  // A machine that is rebooted again, or has new packages, has to pass its check to free its slot.
+  const { snapshot } = context.model;
+  const keepsSlot = task.isRepeated === true || hasBegun(snapshot, snapshot.machines.get(id));
+  const isBlocked = !keepsSlot && blockerAfterDrain(context, reboot, down) !== null;
   if (!isBlocked || !hasLasted(`${id} blocked`, blockedLimitMs)) return wait(context, reboot, why);
   const waiting = { ...unpaused(task), state: 'waiting' as const, since: at };
   return { next: task.isUpdate === true ? null : waiting, why };

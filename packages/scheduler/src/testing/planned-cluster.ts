@@ -279,6 +279,7 @@ export class PlannedCluster {
       releases: new Map(),
       limits: this.limits,
       updateGroups: this.updateGroups,
+      packageUpdates: new Map(),
       ...this.#projects,
     };
   }

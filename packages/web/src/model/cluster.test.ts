@@ -118,3 +118,14 @@ test('an unhealthy copy has a status of its own, and one that waits for its chec
     { status: 'changing', reason: 'waits for its check: GET /up: 500' },
   ]);
 });
+
+test('a soak is in progress, with its packages, although no machine waits', async () => {
+  const times = { soakEndsAt: null, othersFollowAt: null, failure: null };
+  const canary = { machine: 'm', packages: { libc6: '2' }, notExercised: ['db.service'], ...times };
+  const settings = { group: 'default', install: 'all', soakMs: 1, frozenAt: 1 } as const;
+  const packageRollouts = [{ ...settings, stage: 'soaking' as const, pending: ['m'], canary }];
+  const updates = { ...(await client.updates()), packageRollouts };
+  expect(operationsInProgress(await read({ updates }))[0]?.steps).toEqual([
+    { subject: 'm', state: 'soaking', why: expect.stringMatching(/^libc6 2.*db\.service$/) },
+  ]);
+});

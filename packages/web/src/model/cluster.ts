@@ -26,7 +26,7 @@ export interface ClusterResponses
   readonly failedChanges: FailedChangesBody['changes'];
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];
-  readonly updates: Pick<OsUpdatesBody, 'groups' | 'machines' | 'outdated'>;
+  readonly updates: Pick<OsUpdatesBody, 'groups' | 'machines' | 'outdated' | 'packageRollouts'>;
   readonly drains: readonly DrainProgressBody[];
 }
 

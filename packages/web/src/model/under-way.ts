@@ -20,6 +20,7 @@ interface Work {
 }
 
 type UpdateRow = OsUpdatesBody['machines'][number];
+type Canary = NonNullable<NonNullable<OsUpdatesBody['packageRollouts']>[number]['canary']>;
 
 const inHand = ['checking', 'rebooting', 'draining'] as const;
 
@@ -30,7 +31,7 @@ export function operationsInProgress(cluster: Cluster): Work[] {
 }
 
 function* updates(cluster: Cluster): Generator<Work> {
-  const { groups, machines } = cluster.answers.updates;
+  const { groups, machines, packageRollouts = [] } = cluster.answers.updates;
   for (const [name, rows] of groupBy(machines, ({ group }) => group)) {
     const group = groups.find((each) => each.name === name);
     // Without update settings for its group, a machine is rebooted only on request.
@@ -39,7 +40,12 @@ function* updates(cluster: Cluster): Generator<Work> {
     const busy = inHand.flatMap((state) => byState.get(state) ?? []);
     const waiting = inTurn(byState.get('waiting') ?? [], group?.zone ?? '', cluster);
     const open = [...busy, ...waiting];
-    if (open.length === 0) continue;
+    const rollout = packageRollouts.find((each) => each.group === name);
+    const soak =
+      rollout?.stage === 'soaking' && rollout.canary ? [soakCardItem(rollout.canary)] : [];
+    if (open.length + soak.length === 0) continue;
+    const changes = open.flatMap(({ packages }) => packages?.changes ?? []);
+    const packages = [...new Set(changes.map((change) => change.name))].sort();
     const version = open.find(({ nextVersion }) => nextVersion !== null)?.nextVersion;
     const counts = (['updated', ...inHand, 'waiting'] as const).map((state) => {
       const there = byState.get(state);
@@ -52,12 +58,25 @@ function* updates(cluster: Cluster): Generator<Work> {
       title: `${group ? 'OS update' : 'Reboot'}${name === 'default' ? '' : ` of ${name}`}${version ? ` to ${version}` : ''}`,
       counts: joinWithDots(
         ...counts,
+        packages.length > 0 && `packages: ${shortList(packages, 8)}`,
         group?.paused && `paused by ${group.paused.by}`,
         group?.window && group.windowState,
       ),
-      steps: [...busy.map(osUpdateCardItem), ...next],
+      steps: [...soak, ...busy.map(osUpdateCardItem), ...next],
     };
   }
+}
+
+function soakCardItem({ machine, packages, soakEndsAt, notExercised }: Canary): InProgressItem {
+  const why = joinWithDots(
+    shortList(
+      Object.entries(packages).map((each) => each.join(' ')),
+      8,
+    ),
+    soakEndsAt !== null && `until ${new Date(soakEndsAt).toLocaleString()}`,
+    notExercised.length > 0 && `not exercised: ${shortList(notExercised)}`,
+  );
+  return { subject: machine, state: 'soaking', why };
 }
 
 /** Sorts pending reboots as the leader does: requested ones first, then by zone and name. */

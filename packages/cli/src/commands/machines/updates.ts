@@ -1,30 +1,49 @@
 import type { Command } from 'commander';
 import { parseTimeSpan, parseUpdateWindow } from '@muster/core';
-import type { UpdateGroupPatch } from '@muster/protocol';
+import type { PackageAction, UpdateGroupPatch } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { assertFreshResponse, throwUpgradeHint } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
+import { downtimeLines } from '../../updates/downtime-lines.ts';
 import { updateGroupLines, osUpdateStatusLines } from '../../updates/update-lines.ts';
 
 const switches = [
   [
     'pause',
-    'begin no more reboots; a machine that is already down is still checked',
+    'begin no more updates; a machine that installs or is down still finishes',
     { isPaused: true },
   ],
   ['resume', 'continue after a pause', { isPaused: false }],
-  ['off', 'turn automatic reboots off, and remove their settings', null],
+  ['off', 'turn automatic updates off, and remove their settings', null],
 ] as const;
+
+const packageActions = {
+  start: {
+    description: 'install the pending packages now, without the window, or repair a failed update',
+    result: 'has started. `musterctl updates` shows its progress',
+  },
+  accept: {
+    description: 'let the other machines install the packages that the canary has',
+    result: 'is accepted. The other machines follow',
+  },
+  abandon: {
+    description: 'give up a package update, and wait for newer versions',
+    result:
+      'is abandoned. The canary keeps the packages. If it is drained, `musterctl uncordon` ends that',
+  },
+} as const;
+
+const groupHelp = 'the machines with this value of the metadata update-group';
 
 export function addOsUpdatesCommand(program: Command, context: CommandContext): void {
   const updates = program
     .command('updates')
-    .description('show or set how machines are rebooted for OS updates');
+    .description('show or set how machines install OS updates and reboot');
   updates
     .command('show', { isDefault: true })
-    .description('show which machines need a reboot, and what they wait for')
+    .description('show which machines need an update or a reboot, and what they wait for')
     .addOption(textFormatOption())
     .action(async ({ output }: OutputOptions) => {
       const { terminal, connect } = context;
@@ -35,9 +54,12 @@ export function addOsUpdatesCommand(program: Command, context: CommandContext): 
     });
   updates
     .command('set')
-    .description('turn automatic reboots on, or change their settings')
+    .description('turn automatic updates on, or change their settings')
     .usage('[options] [group] <key=value...>')
-    .argument('<key=value...>', 'slots=, zone=, window= or settle=; a group may come before them')
+    .argument(
+      '<key=value...>',
+      'install=, soak=, slots=, zone=, window= or settle=; a group may come before them',
+    )
     .addOption(textFormatOption())
     .action((words: string[], options: OutputOptions) =>
       change(context, options, parseUpdateSettings(words)),
@@ -46,12 +68,34 @@ export function addOsUpdatesCommand(program: Command, context: CommandContext): 
     updates
       .command(verb)
       .description(description)
-      .argument('[group]', 'the machines with this value of the metadata update-group', 'default')
+      .argument('[group]', groupHelp, 'default')
       .addOption(textFormatOption())
       .action((group: string, options: OutputOptions) =>
         change(context, options, { group, patch }),
       );
   }
+  for (const action of ['start', 'accept', 'abandon'] as const) {
+    updates
+      .command(action)
+      .description(packageActions[action].description)
+      .argument('[group]', groupHelp, 'default')
+      .addOption(textFormatOption())
+      .action((group: string, options: OutputOptions) => act(context, options, { group, action }));
+  }
+}
+
+async function act(
+  { connect, terminal }: CommandContext,
+  { output }: OutputOptions,
+  { group, action }: { readonly group: string; readonly action: PackageAction },
+): Promise<void> {
+  const client = connect();
+  const body = await client.actOnPackages(group, action).catch(throwUpgradeHint);
+  if (output !== 'text') return printData(terminal, output, body);
+  terminal.print(`The package update of the group ${group} ${packageActions[action].result}.`);
+  if (action !== 'start') return;
+  for (const line of await downtimeLines(client, await client.updates(body.revision), group))
+    terminal.print(line);
 }
 
 async function change(
@@ -61,9 +105,13 @@ async function change(
 ): Promise<void> {
   const client = connect();
   const body = await client.setUpdates(group, patch).catch(throwUpgradeHint);
+  const all = await client.updates(body.revision);
+  const { groups, machines } = all;
   if (output !== 'text') await printData(terminal, output, body);
-  else terminal.print(updateGroupLines(group, body.group).join('\n'));
-  const { groups, machines } = await client.updates(body.revision);
+  else {
+    const downtime = patch?.install ? await downtimeLines(client, all, group) : [];
+    terminal.print([...updateGroupLines(group, body.group, all), ...downtime].join('\n'));
+  }
   const running = groups.filter(({ paused }) => paused === null).map(({ name }) => name);
   if (patch === null || patch.isPaused === true) {
     if (running.length > 0) terminal.printError(`Updates go on in: ${running.join(', ')}`);
@@ -75,7 +123,7 @@ async function change(
 }
 
 const maxSlots = 1000;
-const maxSettleMs = 7 * 86_400_000;
+const maxSpanMs = 7 * 86_400_000;
 
 /** Reads the words of `updates set [GROUP] KEY=VALUE…`. @throws {UsageError} */
 function parseUpdateSettings(words: readonly string[]): {
@@ -111,15 +159,22 @@ function readSetting(pair: string): UpdateGroupPatch {
       const window = parseUpdateWindow(value);
       return typeof window === 'string' ? refuse(window) : { window: value };
     }
-    case 'settle': {
-      const settleMs = Math.round(parseTimeSpan(value) ?? Infinity);
-      return settleMs <= maxSettleMs
-        ? { settleMs }
-        : refuse('it has to be a time span of up to 7d, such as 90s or 1h');
+    case 'settle':
+    case 'soak': {
+      const ms = Math.round(parseTimeSpan(value) ?? Infinity);
+      if (ms > maxSpanMs) return refuse('it has to be a time span of up to 7d, such as 90s or 1h');
+      return key === 'soak' ? { soakMs: ms } : { settleMs: ms };
+    }
+    case 'install': {
+      const word = value.toLowerCase();
+      if (word === 'all' || word === 'security') return { install: word };
+      return word === 'off' || word === ''
+        ? { install: null }
+        : refuse('it has to be all, security or off');
     }
     default:
       return refuse(
-        'the settings are slots=, zone=, window= and settle=; a value with blanks needs quotes',
+        'the settings are install=, soak=, slots=, zone=, window= and settle=; a value with blanks needs quotes',
       );
   }
 }

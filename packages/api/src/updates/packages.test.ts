@@ -1,0 +1,82 @@
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import type { PackageReport } from '@muster/core';
+import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
+
+const dayMs = 86_400_000;
+const system = { rebootNeed: 'no', hasApt: true } as const;
+let made: MadeUpCluster;
+let client: ApiClient;
+
+beforeEach(async () => {
+  made = await MadeUpCluster.open(2, 0);
+  client = createApiClient({ endpoint: made.endpoint });
+  for (const machine of [0, 1]) made.setMachine(machine, { system });
+});
+afterEach(() => made.api.close());
+
+/** The fixture compares each answer with the OpenAPI document. */
+async function read(path: string) {
+  const { revision } = made.api.cluster.store;
+  return JSON.parse((await made.api.request('GET', `${path}?afterRevision=${revision}`)).text);
+}
+
+async function report(more: Partial<PackageReport>): Promise<void> {
+  const { frozenAt } = (await read('/v1/updates')).packageRollouts[0];
+  const packages = { frozenAt, state: 'ready' as const, plan: [], keptBack: [], ...more };
+  made.setMachine(1, { system: { ...system, packages } });
+}
+
+test.each([
+  ['needs apt', { system: { rebootNeed: 'no' } }, { install: 'all' }],
+  ['too old', { system, recordVersion: 15 }, { install: 'all' }],
+  ['needs install=', { system }, { soakMs: 1000 }],
+] as const)('settings are refused with "%s", and nothing is stored', async (why, facts, patch) => {
+  made.setMachine(1, facts);
+  await read('/v1/updates');
+  await expect(client.setUpdates('default', patch)).rejects.toThrow(why);
+  const body = await read('/v1/updates');
+  expect([body.groups, body.packageRollouts]).toEqual([[], undefined]);
+});
+
+test('other settings leave install= alone, and off removes it', async () => {
+  await client.setUpdates('default', { install: 'security', soakMs: 5000 });
+  await client.setUpdates('default', { slots: 2 });
+  expect((await read('/v1/updates')).packageRollouts).toMatchObject([
+    { group: 'default', install: 'security', soakMs: 5000, stage: 'downloading' },
+  ]);
+  await expect(client.actOnPackages('default', 'accept')).rejects.toThrow('no machine');
+  await client.setUpdates('default', { isPaused: true });
+  await expect(client.actOnPackages('default', 'start')).rejects.toThrow('updates resume');
+  await client.setUpdates('default', null);
+  expect(await read('/v1/updates')).not.toHaveProperty('packageRollouts');
+  await expect(client.actOnPackages('default', 'start')).rejects.toThrow('installs no packages');
+});
+
+test('a machine whose download has failed does not count as current', async () => {
+  await client.setUpdates('default', { install: 'all' });
+  await report({ state: 'unavailable', error: 'E: no route' });
+  expect((await read('/v1/updates')).machines[1]).toMatchObject({
+    state: 'unknown',
+    why: expect.stringContaining('E: no route'),
+  });
+});
+
+const plan = [{ name: 'libssl3', from: '1', to: '2', isSecurity: true as const }];
+const daysAgo = (days: number): number => Math.round(Date.now() - days * dayMs);
+
+test.each([
+  [[], null, { plan, securitySince: daysAgo(2), failingSince: daysAgo(0.5) }],
+  [['updates-overdue'], null, { plan, securitySince: daysAgo(4) }],
+  [[], 'Sat 02:00/4h', { plan, securitySince: daysAgo(14) }],
+  [['updates-overdue'], 'Sat 02:00/4h', { plan, securitySince: daysAgo(16) }],
+  [['apt-failing'], null, { failingSince: daysAgo(2) }],
+  [['unattended-upgrades'], null, { isUnattended: true as const }],
+])('the problems are %j with the window %s', async (codes, window, facts) => {
+  await client.setUpdates('default', { install: 'all', window });
+  await report(facts);
+  const expected = codes.map((code) => ({ code, machines: [idOf(1)] }));
+  expect((await read('/v1/causes')).causes).toMatchObject(expected);
+  await client.setUpdates('default', { install: null });
+  expect((await read('/v1/causes')).causes).toEqual([]);
+});

@@ -1,0 +1,84 @@
+import {
+  awaitedInstallation,
+  isCordonedOrDraining,
+  rebootWindowState,
+  unexercisedServices,
+  updateGroupOf,
+} from '@muster/core';
+import type { ClusterSnapshot, Machine, PackageUpdates } from '@muster/core';
+import type { OsUpdatesBody } from '@muster/protocol';
+
+type Row = OsUpdatesBody['machines'][number];
+type Rollout = NonNullable<OsUpdatesBody['packageRollouts']>[number];
+
+export function packageRolloutStage({
+  pending,
+  isInUse,
+  canary,
+}: PackageUpdates): Rollout['stage'] {
+  if (canary?.failure !== undefined) return canary.isAbandoned === true ? 'abandoned' : 'stopped';
+  if (pending === undefined) return 'downloading';
+  if (canary?.soak !== undefined) return 'soaking';
+  if (pending.length === 0) return 'done';
+  return isInUse === true ? 'installing' : 'waiting';
+}
+
+export function renderPackageRollout(snapshot: ClusterSnapshot, updates: PackageUpdates): Rollout {
+  const { group, install = null, soakMs, frozenAt, pending = [], startedBy, canary } = updates;
+  const stage = packageRolloutStage(updates);
+  const common = { group, install, soakMs, frozenAt, stage, pending: [...pending] };
+  if (canary === undefined) return { ...common, canary: null };
+  const { machine, packages, soak, failure } = canary;
+  const soakEndsAt = soak?.unexercised === undefined ? null : soak.since + soakMs;
+  const settings = startedBy === undefined ? snapshot.updateGroups.get(group) : undefined;
+  const opensAt = soakEndsAt && settings && rebootWindowState(settings, soakEndsAt).period?.start;
+  const isLast = pending.every((id) => id === machine);
+  const unexercised =
+    soakEndsAt === null ? [] : unexercisedServices(snapshot, group, canary).keys();
+  return {
+    ...common,
+    canary: {
+      machine,
+      packages,
+      soakEndsAt,
+      othersFollowAt: soakEndsAt === null || isLast ? null : Math.max(soakEndsAt, opensAt ?? 0),
+      notExercised: [...unexercised].sort(),
+      failure: failure?.why ?? null,
+    },
+  };
+}
+
+/** Returns the fields of a machine's row that its packages decide. */
+export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machine): Partial<Row> {
+  const report = machine.system?.packages;
+  const updates = snapshot.packageUpdates.get(updateGroupOf(snapshot, machine));
+  if (report === undefined) {
+    const isLeftOut = updates?.install !== undefined && machine.system?.rebootNeed === 'no';
+    return isLeftOut ? { state: 'unknown', why: reasons.unavailable } : {};
+  }
+  const { state, plan, keptBack, error = null } = report;
+  const changes = plan.map(({ name, from = null, to, isSecurity = false }) => {
+    return { name, from, to, isSecurity };
+  });
+  const packages = { state, changes, keptBack: [...keptBack], error };
+  const isAwaited = awaitedInstallation(snapshot, machine.id) !== undefined;
+  const isCurrent = state === 'booted' || (state === 'ready' && plan.length === 0 && !isAwaited);
+  const awaitsSoak = updates?.canary?.machine === machine.id && updates.begun.includes(machine.id);
+  if (isCurrent && awaitsSoak && isCordonedOrDraining(snapshot.maintenance.get(machine.id)))
+    return { packages, state: 'waiting', why: 'its soak begins after `musterctl uncordon`' };
+  if (isCurrent) return { packages };
+  const isKnown = state !== 'downloading' && state !== 'unavailable';
+  const mayBeCurrent = !isKnown && machine.system?.rebootNeed !== 'yes';
+  const why = `${reasons[state]}${error === null ? '' : `: ${error}`}`;
+  return { packages, state: mayBeCurrent ? 'unknown' : 'waiting', why };
+}
+
+/** The leader's reason replaces these for a machine that it is going to update. */
+const reasons = {
+  downloading: 'it downloads its updates',
+  unavailable: 'it has not downloaded its updates',
+  ready: 'its packages wait for the rollout',
+  installing: 'it installs its packages',
+  failed: 'its installation has failed',
+  installed: 'it has not rebooted since its installation',
+};

@@ -1,0 +1,166 @@
+import {
+  canaryToRepair,
+  defaultSoakMs,
+  InvalidInputError,
+  isInstallingPackages,
+  machinesOfGroup,
+  NotFoundError,
+  osUpdatesRequester,
+  packageReportOf,
+  updatesCommand,
+  withMachineUpdated,
+  withNewFreeze,
+} from '@muster/core';
+import type { ClusterSnapshot, Origin, PackageUpdates } from '@muster/core';
+import type { PackageAction, UpdateGroupPatch } from '@muster/protocol';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
+import type { WriteContext } from '../http/context.ts';
+import { HttpError } from '../http/http-error.ts';
+import { retryWithSnapshot } from '../http/retry.ts';
+import { writeCordon } from '../machines/write-maintenance.ts';
+
+type Settings = Pick<UpdateGroupPatch, 'install' | 'soakMs'>;
+
+/**
+ * Returns the group's record with new settings, or null if none is needed.
+ * @throws {HttpError} 409 if a machine cannot install packages
+ * @throws {InvalidInputError}
+ */
+export function withPackageSettings(
+  snapshot: ClusterSnapshot,
+  group: string,
+  settings: Settings,
+  at: number,
+): PackageUpdates | null {
+  const empty = { group, soakMs: defaultSoakMs, frozenAt: 0, machines: [], begun: [], soaked: {} };
+  const { install: before, ...stored }: PackageUpdates = snapshot.packageUpdates.get(group) ?? {
+    ...empty,
+    modRevision: 0,
+  };
+  const { install = before ?? null, soakMs = stored.soakMs } = settings;
+  const isUnderWay = stored.begun.length > 0 || hasOpenCanary(stored);
+  if (install === null && settings.soakMs !== undefined)
+    throw new InvalidInputError(
+      'soak= applies to packages, so it needs install=all or install=security',
+    );
+  // Without the canary's record, the next rollout would take its packages to a second machine.
+  if (install === null) return isUnderWay || stored.canary !== undefined ? stored : null;
+  assertFeatureSupported(snapshot, 'packages');
+  const next = { ...stored, install, soakMs };
+  if (install === before) return next;
+  const lacking = machinesOfGroup(snapshot, group).find(({ system }) => system?.hasApt !== true);
+  if (lacking !== undefined) {
+    const message = `install= needs apt, which ${lacking.hostname} does not have: put it into another group with the metadata update-group, and use updates.needed there`;
+    throw new HttpError(409, 'not-now', message);
+  }
+  return isUnderWay ? next : withNewFreeze(snapshot, next, at);
+}
+
+function hasOpenCanary({ canary }: Pick<PackageUpdates, 'canary'>): boolean {
+  return canary !== undefined && canary.isAbandoned !== true;
+}
+
+/**
+ * Replaces the group's record with the result of `change`, or removes it for null.
+ * @returns the revision of the write
+ * @throws {HttpError} 409 when others keep changing the record; nothing was written then
+ */
+export function changePackageUpdates(
+  writer: WriteContext,
+  group: string,
+  change: (snapshot: ClusterSnapshot) => PackageUpdates | null,
+): Promise<number> {
+  const message = `the group ${group} is being changed by others, try again`;
+  return retryWithSnapshot(writer, message, async (snapshot) => {
+    const expect = snapshot.packageUpdates.get(group)?.modRevision ?? 0;
+    const written = await writer.units.writePackageUpdates(group, change(snapshot), expect);
+    return written.type === 'written' ? written.revision : null;
+  });
+}
+
+/**
+ * Starts, accepts or abandons the package rollout of a group.
+ * @throws {NotFoundError} if the group installs no packages
+ * @throws {HttpError} 409 if the action does not apply now
+ */
+export async function actOnPackageRollout(
+  writer: WriteContext,
+  group: string,
+  action: PackageAction,
+): Promise<{ readonly revision: number }> {
+  const at = writer.clock.now();
+  let drained: string | undefined;
+  const revision = await changePackageUpdates(writer, group, (snapshot) => {
+    const updates = snapshot.packageUpdates.get(group);
+    if (updates === undefined || (action === 'start' && updates.install === undefined))
+      throw new NotFoundError(
+        `the group ${group} installs no packages: see install= of \`musterctl updates set\``,
+      );
+    if (action === 'start') return started(snapshot, updates, { ...writer.origin, at });
+    const { canary } = updates;
+    if (canary === undefined)
+      throw notNow(
+        `no machine of the group ${group} is soaking packages or has failed; to hold a rollout, run \`musterctl updates pause\``,
+      );
+    const { task, cordon } = snapshot.maintenance.get(canary.machine) ?? {};
+    if (task?.type === 'reboot' && updates.begun.includes(canary.machine))
+      throw notNow(`${nameOf(snapshot, canary.machine)} is being updated: wait for its check`);
+    if (action === 'accept') {
+      const isOurs = (cordon ?? task)?.origin.by === osUpdatesRequester && task?.type !== 'reboot';
+      drained = isOurs ? canary.machine : undefined;
+      const { state, versions = {} } = packageReportOf(snapshot, updates, canary.machine) ?? {};
+      if (state !== 'booted' || canary.isAbandoned === true)
+        throw notNow(
+          `${nameOf(snapshot, canary.machine)} has to install its packages and boot with them first: run \`${updatesCommand('start', group)}\``,
+        );
+      return withMachineUpdated(
+        { ...updates, canary: { ...canary, packages: versions } },
+        canary.machine,
+      );
+    }
+    const failure = canary.failure ?? { why: `${writer.origin.by} has abandoned it.`, at };
+    const abandoned = { ...canaryToRepair(canary), failure, isAbandoned: true as const };
+    const begun = updates.begun.filter((id) => id !== canary.machine);
+    return { ...updates, pending: [], begun, canary: abandoned };
+  });
+  if (drained !== undefined) await writeCordon(writer, drained, null);
+  return { revision };
+}
+
+/** A rollout under way keeps its versions. Any other gets a new freeze, and its canary goes first. */
+function started(
+  snapshot: ClusterSnapshot,
+  { canary, ...updates }: PackageUpdates,
+  startedBy: Origin,
+): PackageUpdates {
+  const { group, begun, isInUse, pending = [] } = updates;
+  const settings = snapshot.updateGroups.get(group);
+  if (settings === undefined) throw new NotFoundError(`updates are off for the group ${group}`);
+  if (settings.paused !== undefined)
+    throw notNow(
+      `${settings.paused.by} has paused the updates: run \`musterctl updates resume\` first`,
+    );
+  assertFeatureSupported(snapshot, 'packages');
+  const isHealthy = canary?.failure === undefined;
+  const hasMore = begun.length > 0 || pending.some((id) => snapshot.machines.has(id));
+  if (isHealthy && isInUse === true && hasMore)
+    return { ...updates, ...(canary && { canary }), startedBy };
+  const busy = [...begun, ...updates.machines.filter((id) => isInstallingPackages(snapshot, id))];
+  if (busy[0] !== undefined)
+    throw notNow(`${nameOf(snapshot, busy[0])} is still being updated: see \`musterctl updates\``);
+  const next = { ...withNewFreeze(snapshot, updates, startedBy.at ?? 0), startedBy };
+  if (canary !== undefined && next.machines.includes(canary.machine))
+    return { ...next, canary: canaryToRepair(canary) };
+  if (canary === undefined || canary.isAbandoned === true) return next;
+  throw notNow(
+    `${nameOf(snapshot, canary.machine)} has to be repaired first, but is absent or has left the group. Bring it back, or run \`musterctl updates abandon\` to try the packages on another machine`,
+  );
+}
+
+function nameOf({ machines, hostnames }: ClusterSnapshot, id: string): string {
+  return machines.get(id)?.hostname ?? hostnames?.get(id) ?? id;
+}
+
+function notNow(message: string): HttpError {
+  return new HttpError(409, 'not-now', message);
+}

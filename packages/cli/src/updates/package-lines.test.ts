@@ -1,0 +1,41 @@
+import type { OsUpdatesBody } from '@muster/protocol';
+import { packageLines } from './package-lines.ts';
+
+const hourMs = 3_600_000;
+
+function row(machine: string, state: 'ready' | 'booted'): OsUpdatesBody['machines'][number] {
+  const changes = [{ name: 'libc6', from: '1', to: '2\u001B[2J', isSecurity: true }];
+  const unknown = { bootId: null, task: null, since: null, version: null, nextVersion: null };
+  const rest = { ...unknown, moved: 0, of: 0, why: null, problem: null };
+  const packages = { state, changes, keptBack: ['held'], error: null };
+  return { ...rest, machine, hostname: machine, group: 'default', state: 'waiting', packages };
+}
+
+test('a soak shows its packages, its end, when the others follow, and what it leaves out', () => {
+  const times = { soakEndsAt: 3 * hourMs, othersFollowAt: 25 * hourMs };
+  const canary = {
+    machine: 'a',
+    packages: { libc6: '2' },
+    notExercised: ['db.service'],
+    failure: null,
+  };
+  const settings = { group: 'default', install: 'all', soakMs: 2 * hourMs, frozenAt: 0 } as const;
+  const body: OsUpdatesBody = {
+    revision: 1,
+    groups: [],
+    machines: [row('a', 'booted'), row('b', 'ready'), row('c', 'ready')],
+    packageRollouts: [
+      { ...settings, stage: 'soaking', pending: ['a', 'b', 'c'], canary: { ...canary, ...times } },
+    ],
+  };
+  const lines = packageLines(body, { nameOf: (id) => id, now: hourMs, hasColour: false });
+  expect(lines.slice(1, 6)).toEqual([
+    'Packages of the group default: install=all soak=2h, frozen 1h ago',
+    'a soaks libc6 2 for another 2h.',
+    'The other machines follow in 1d.',
+    'The soak does not exercise db.service.',
+    'Held, or left out because they would remove others: held',
+  ]);
+  expect(lines.at(-1)).toMatch(/^libc6 +1 +2\S+ +yes +b, c$/);
+  expect(lines.join('')).not.toContain('\u001B');
+});

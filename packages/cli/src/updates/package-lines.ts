@@ -1,0 +1,92 @@
+import { describePackages, formatTimeSpan, groupBy, shortList, updatesCommand } from '@muster/core';
+import type { OsUpdatesBody } from '@muster/protocol';
+import { labelAndEscape } from '../output/machine-label.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { formatTable } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
+
+type Rollout = NonNullable<OsUpdatesBody['packageRollouts']>[number];
+type Row = OsUpdatesBody['machines'][number];
+
+interface Display {
+  readonly nameOf: (id: string) => string;
+  readonly now: number;
+  readonly hasColour: boolean;
+}
+
+/** The part of `musterctl updates` about packages: each group's rollout, and what is pending. */
+export function packageLines(body: OsUpdatesBody, display: Display): string[] {
+  const { packageRollouts = [], machines } = body;
+  return packageRollouts.flatMap((rollout) => {
+    const rows = machines.filter(({ group }) => group === rollout.group);
+    const keptBack = [...new Set(rows.flatMap(({ packages }) => packages?.keptBack ?? []))].sort();
+    const notes = [
+      `Packages of the group ${rollout.group}: ${packageSettings(rollout)}, frozen ${ageText(rollout.frozenAt, display.now)} ago`,
+      ...stageLines(rollout, display),
+      ...(keptBack.length === 0
+        ? []
+        : [`Held, or left out because they would remove others: ${keptBack.join(', ')}`]),
+    ];
+    const table = pendingTable(rows, display);
+    return ['', ...notes.map((note) => labelAndEscape(note, display.nameOf)), ...table];
+  });
+}
+
+export function packageSettings({ install, soakMs }: Rollout): string {
+  return `install=${install ?? 'off'} soak=${formatTimeSpan(soakMs).replaceAll(' ', '')}`;
+}
+
+function stageLines({ stage, group, canary, pending }: Rollout, { now }: Display): string[] {
+  if (stage === 'downloading') return ['The machines are downloading their updates.'];
+  if (canary === null) {
+    const left = `${pending.length} ${pending.length === 1 ? 'machine has' : 'machines have'}`;
+    return pending.length === 0 ? [] : [`${left} packages to install.`];
+  }
+  const { machine, packages, soakEndsAt, othersFollowAt, notExercised, failure } = canary;
+  const list = describePackages(packages);
+  const command = (verb: string): string => `\`${updatesCommand(verb, group)}\``;
+  if (stage === 'abandoned')
+    return [
+      `The rollout is abandoned until ${command('start')}, or until ${machine} has an update for one of: ${list}`,
+    ];
+  if (stage === 'stopped') {
+    const ways = `${command('start')} repairs it first. See also ${command('accept')} and ${command('abandon')}.`;
+    return [`The rollout has stopped at ${machine}, with ${list}.`, failure ?? '', ways];
+  }
+  if (stage !== 'soaking') return [`${machine} is the canary for ${list}.`];
+  if (soakEndsAt === null) return [`Services are moving to ${machine}, which then soaks ${list}.`];
+  const inWords = (at: number): string => formatTimeSpan(roundSpan(Math.max(0, at - now)));
+  return [
+    `${machine} soaks ${list} for another ${inWords(soakEndsAt)}.`,
+    ...(othersFollowAt === null
+      ? []
+      : [`The other machines follow in ${inWords(othersFollowAt)}.`]),
+    ...(notExercised.length === 0
+      ? []
+      : [`The soak does not exercise ${shortList(notExercised, 20)}.`]),
+  ];
+}
+
+function roundSpan(ms: number): number {
+  const unit = ms > 120_000 ? 60_000 : 1000;
+  return Math.ceil(ms / unit) * unit;
+}
+
+function pendingTable(rows: readonly Row[], { nameOf, hasColour }: Display): string[] {
+  const changes = rows.flatMap(({ machine, packages }) => {
+    const isDone = packages?.state === 'installed' || packages?.state === 'booted';
+    return isDone ? [] : (packages?.changes.map((change) => ({ machine, ...change })) ?? []);
+  });
+  const alike = groupBy(changes, ({ name, from, to }) => `${name} ${from} ${to}`);
+  const lines = [...alike]
+    .sort(([a], [b]) => (a < b ? -1 : 1))
+    .map(([, all]) => {
+      const [{ name, from, to, isSecurity }] = all;
+      const where = shortList(all.map(({ machine }) => nameOf(machine)));
+      return [name, from ?? '-', to, isSecurity ? 'yes' : 'no', where].map((cell) =>
+        escapeControls(cell),
+      );
+    });
+  const header = ['PACKAGE', 'INSTALLED', 'NEW', 'SECURITY', 'PENDING ON'];
+  return lines.length === 0 ? [] : ['', ...formatTable(header, lines, hasColour)];
+}

@@ -1,0 +1,110 @@
+import type { Origin, Revision } from './unit.ts';
+
+export const installScopes = ['all', 'security'] as const;
+export type InstallScope = (typeof installScopes)[number];
+
+export const defaultSoakMs = 3_600_000;
+
+/** The `Origin.by` of the reboots, drains and moves that OS updates cause. */
+export const osUpdatesRequester = 'updates';
+
+/** Maps names of packages to versions. */
+export type PackageVersions = Readonly<Record<string, string>>;
+
+export interface PackageChange {
+  readonly name: string;
+  /** Absent for a new dependency. */
+  readonly from?: string;
+  readonly to: string;
+  readonly isSecurity?: true;
+}
+
+/**
+ * A machine's progress with one freeze:
+ * - `downloading`, `ready`: it fetches the packages, and then has them on its disk.
+ * - `unavailable`: the download has failed, or the machine has missed the freeze.
+ * - `installing`, `failed`: dpkg runs, or has failed or was interrupted.
+ * - `installed`, `booted`: the packages are installed, and the machine has rebooted since.
+ */
+export const packageStates = [
+  'downloading',
+  'unavailable',
+  'ready',
+  'installing',
+  'failed',
+  'installed',
+  'booted',
+] as const;
+
+/** A machine's report on its packages, as a part of its presence. */
+export interface PackageReport {
+  /** The `PackageUpdates.frozenAt` that this report answers. */
+  readonly frozenAt: number;
+  readonly state: (typeof packageStates)[number];
+  readonly plan: readonly PackageChange[];
+  /** The packages whose update is left out, because they are held or would remove others. */
+  readonly keptBack: readonly string[];
+  /** Only on the canary: the versions in which it has `Canary.packages` installed. */
+  readonly versions?: PackageVersions;
+  /** What apt or dpkg said, for `unavailable` and `failed`. */
+  readonly error?: string;
+  /** Since when each download has failed, in ms since the epoch. */
+  readonly failingSince?: number;
+  /** Since when security updates have been pending without a break, in ms since the epoch. */
+  readonly securitySince?: number;
+  /** unattended-upgrades is set up to install packages too. */
+  readonly isUnattended?: true;
+}
+
+/**
+ * The machine that has versions which no machine has soaked. No other machine of the group installs
+ * anything until it has passed its soak or an operator has accepted it, even after a new freeze.
+ */
+export interface Canary {
+  readonly machine: string;
+  readonly packages: PackageVersions;
+  /** The units that were failing before the installation, and templates whose instances all were. */
+  readonly excused: readonly string[];
+  /** Present once the machine has rebooted and passed its check. */
+  readonly soak?: {
+    readonly bootId: string;
+    /** The invocation ids of runs that crashed during the boot, which the check has tolerated. */
+    readonly forgiven: readonly string[];
+    /** When the leader began to move services there, and then when it ended. In ms since the epoch. */
+    readonly since: number;
+    /** The services that the machine lacked when the moves ended. The soak time counts from then. */
+    readonly unexercised?: readonly string[];
+  };
+  /** Why the rollout has stopped. */
+  readonly failure?: { readonly why: string; readonly at: number };
+  /** After a failure, the group waits for a newer version of one of `packages`. */
+  readonly isAbandoned?: true;
+}
+
+/**
+ * The installation of packages in an update group, stored under `packages/<group>`. The API writes
+ * the settings and an operator's decisions, and the leader the progress. It is apart from
+ * `UpdateGroup` and `Maintenance`, because an older server drops unknown fields from those.
+ */
+export interface PackageUpdates {
+  readonly group: string;
+  /** Absent if installing was turned off while the record was still needed. */
+  readonly install?: InstallScope;
+  readonly soakMs: number;
+  /** The time of the latest freeze, in ms since the epoch, which also identifies it. */
+  readonly frozenAt: number;
+  /** The machines that were asked to download their updates then. */
+  readonly machines: readonly string[];
+  /** The machines that have not finished their update. Absent while machines download. */
+  readonly pending?: readonly string[];
+  /** The machines that have permission to install, until they have passed their check or soak. */
+  readonly begun: readonly string[];
+  /** A machine has begun to install from this freeze, so the others get the same versions. */
+  readonly isInUse?: true;
+  /** Who ran `updates start`. The rollout of this freeze then ignores the window. */
+  readonly startedBy?: Origin;
+  /** The latest version of each package that has passed a soak. */
+  readonly soaked: PackageVersions;
+  readonly canary?: Canary;
+  readonly modRevision: Revision;
+}

@@ -1,0 +1,103 @@
+import type { PackageReport, PackageUpdates } from '../model/package-updates.ts';
+import type { UpdateGroup } from '../model/update.ts';
+import { shortList } from '../text/first-few.ts';
+import { formatTimeSpan } from '../text/time-span.ts';
+import { describePackages, machinesOfGroup, updatesCommand } from '../updates/package-rollout.ts';
+import { parseUpdateWindow } from '../updates/window.ts';
+import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
+
+const dayMs = 86_400_000;
+
+export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
+  [...snapshot.packageUpdates.values()].flatMap(({ group, canary }) => {
+    if (canary?.failure === undefined || canary.isAbandoned === true) return [];
+    const { machine, failure, packages } = canary;
+    const state = snapshot.machines.get(machine)?.system?.packages?.state;
+    return {
+      subject: group,
+      title: `The package update has stopped at ${machine}`,
+      why: `${failure.why}\nPackages: ${describePackages(packages)}`,
+      remedy: [
+        ...(state === 'installing'
+          ? ['dpkg still runs there. To end it: systemctl stop muster-install']
+          : []),
+        `Once the cause is fixed, repair the machine and continue: ${updatesCommand('start', group)}`,
+        ...(state === 'booted'
+          ? [`If the packages are not at fault: ${updatesCommand('accept', group)}`]
+          : []),
+        `To wait for newer versions: ${updatesCommand('abandon', group)}`,
+      ].join('\n'),
+      machines: [machine],
+      since: failure.at,
+    };
+  });
+
+export const findOverdueUpdates: ProblemFinder = (evidence) =>
+  findingsByGroup(evidence, (updates, reports) => {
+    const limitMs = overdueMs(updates, evidence.snapshot.updateGroups.get(updates.group));
+    const late = reports.filter(({ id, securitySince = Infinity }) => {
+      // While a machine is pending, the group may not look for newer security updates.
+      const pendingSince = updates.pending?.includes(id) === true ? updates.frozenAt : Infinity;
+      return evidence.now - Math.min(securitySince, pendingSince) > limitMs;
+    });
+    const names = late.flatMap(({ plan, keptBack }) => [
+      ...plan.map(({ name }) => name),
+      ...keptBack,
+    ]);
+    return {
+      reports: late,
+      title: 'Updates are overdue on',
+      why: `Security updates, or a rollout that delays them, have been waiting for more than ${formatTimeSpan(limitMs)}.\nPending or kept back: ${shortList([...new Set(names)], 8)}`,
+      remedy: 'See what the machines wait for: musterctl updates',
+    };
+  });
+
+/** A rollout needs two windows: one for the canary, and one for the other machines. */
+function overdueMs({ soakMs }: PackageUpdates, group: UpdateGroup | undefined): number {
+  const window = parseUpdateWindow(group?.window ?? '');
+  const isWeekly = typeof window !== 'string' && window.days.size < 7;
+  return (isWeekly ? 15 : 3) * dayMs + soakMs;
+}
+
+export const findFailingApt: ProblemFinder = (evidence) =>
+  findingsByGroup(evidence, ({ group }, reports) => {
+    const failing = reports.filter(({ failingSince = Infinity }) => {
+      return evidence.now - failingSince > dayMs;
+    });
+    return {
+      reports: failing,
+      title: 'apt has been unable to download updates for a day on',
+      why: failing[0]?.error ?? 'It is trying again.',
+      remedy: `Fix what \`apt-get update\` reports there. To try again now: ${updatesCommand('start', group)}`,
+    };
+  });
+
+export const findUnattendedUpgrades: ProblemFinder = (evidence) =>
+  findingsByGroup(evidence, (_, reports) => ({
+    reports: reports.filter(({ isUnattended }) => isUnattended),
+    title: 'unattended-upgrades still installs packages on',
+    why: 'These packages reach the machines without a drain or a soak.',
+    remedy: 'Run this there: apt-get remove unattended-upgrades',
+  }));
+
+type Report = PackageReport & { readonly id: string };
+
+/** @param find - returns the affected machines' reports, and a title that their names complete */
+function findingsByGroup(
+  { snapshot }: ProblemEvidence,
+  find: (
+    updates: PackageUpdates,
+    reports: readonly Report[],
+  ) => Pick<ProblemFinding, 'title' | 'why' | 'remedy'> & { readonly reports: readonly Report[] },
+): ProblemFinding[] {
+  return [...snapshot.packageUpdates.values()].flatMap((updates) => {
+    if (updates.install === undefined) return [];
+    const all = machinesOfGroup(snapshot, updates.group).flatMap(({ id, system }) =>
+      system?.packages === undefined ? [] : { id, ...system.packages },
+    );
+    const { reports, title, ...texts } = find(updates, all);
+    const machines = reports.map(({ id }) => id).sort();
+    if (machines.length === 0) return [];
+    return { subject: updates.group, title: `${title} ${shortList(machines)}`, machines, ...texts };
+  });
+}

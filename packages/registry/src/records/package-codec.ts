@@ -1,0 +1,54 @@
+import { installScopes, packageStates } from '@muster/core';
+import type { Canary, PackageChange, PackageReport, PackageUpdates } from '@muster/core';
+import * as field from './fields.ts';
+import { namedCodec } from './table-codec.ts';
+
+export const readPackageReport = field.object<PackageReport>({
+  frozenAt: field.count,
+  // A machine with a later version must not become unreadable, or count as done, for a new state.
+  state: (f, name) => packageStates.find((word) => word === f.text(name)) ?? 'installing',
+  plan: field.objects<PackageChange>({
+    name: field.text,
+    from: field.optional(field.text),
+    to: field.text,
+    isSecurity: field.trueOrAbsent,
+  }),
+  keptBack: field.texts,
+  versions: field.optional((f, name) => f.texts(name)),
+  error: field.optional(field.text),
+  failingSince: field.optional(field.count),
+  securitySince: field.optional(field.count),
+  isUnattended: field.trueOrAbsent,
+});
+
+const readCanary = field.object<Canary>({
+  machine: field.text,
+  packages: (f, name) => f.texts(name),
+  excused: field.texts,
+  soak: field.optional(
+    field.object({
+      bootId: field.text,
+      forgiven: field.texts,
+      since: field.count,
+      unexercised: field.optional(field.texts),
+    }),
+  ),
+  failure: field.optional(field.object({ why: field.text, at: field.count })),
+  isAbandoned: field.trueOrAbsent,
+});
+
+export const { encode: encodePackageUpdates, parse: parsePackageUpdates } = namedCodec<
+  PackageUpdates,
+  'group'
+>('group', {
+  install: field.optional(field.oneOf(installScopes)),
+  soakMs: field.count,
+  frozenAt: field.count,
+  machines: field.texts,
+  pending: field.optional(field.texts),
+  begun: field.texts,
+  isInUse: field.trueOrAbsent,
+  startedBy: field.optional(field.origin),
+  soaked: (f, name) => f.texts(name),
+  canary: field.optional(readCanary),
+});

@@ -1,0 +1,172 @@
+import {
+  canaryToRepair,
+  machinesOfGroup,
+  machinesTooOldFor,
+  packageReportOf,
+  unexercisedServices,
+  withMachineUpdated,
+  withNewFreeze,
+} from '@muster/core';
+import type { Canary, ClusterSnapshot, PackageUpdates, RequestedMove } from '@muster/core';
+import type { Model } from '../model/model.ts';
+import { crashesOn, planSoakLoad, soakFailure } from './soak.ts';
+
+const freezeEveryMs = 6 * 3_600_000;
+/** A machine that needs longer for its download waits for the next freeze. */
+const downloadLimitMs = 3_600_000;
+/** The soak begins without the services that could not be moved within this time. */
+const loadLimitMs = 10 * 60_000;
+
+export interface PackageContext {
+  readonly snapshot: ClusterSnapshot;
+  /** Builds the model of `snapshot`. Only a soak needs it. */
+  readonly model: () => Model;
+  /** The current time in ms since the epoch. */
+  readonly at: number;
+  /** Whether this absent machine has been gone for longer than a restart of its network takes. */
+  readonly isLongAbsent: (id: string) => boolean;
+}
+
+export type PackageStep =
+  /** `drains` names a machine that has failed. Its reboot task is replaced by a drain. */
+  | { readonly type: 'record'; readonly next: PackageUpdates; readonly drains?: string }
+  | { readonly type: 'moves'; readonly moves: readonly RequestedMove[] }
+  /** Nothing is due before `until`, in ms since the epoch, unless a record changes. */
+  | { readonly type: 'wait'; readonly until?: number };
+
+const wait = { type: 'wait' } as const;
+const write = (next: PackageUpdates): PackageStep => ({ type: 'record', next });
+
+/**
+ * Decides the next step of a group's package rollout. The drain, the permission to install and the
+ * reboot of each machine are steps of `reboots`.
+ */
+export function nextPackageStep(context: PackageContext, updates: PackageUpdates): PackageStep {
+  if (updates.pending === undefined) return endDownloads(context, updates);
+  for (const id of updates.begun) {
+    const step = followMachine(context, updates, id);
+    if (step.type !== 'wait' || step.until !== undefined) return step;
+  }
+  return isFreezeDue(context, updates)
+    ? write(withNewFreeze(context.snapshot, updates, context.at))
+    : wait;
+}
+
+function isFreezeDue({ snapshot, at }: PackageContext, updates: PackageUpdates): boolean {
+  const { group, install, frozenAt, begun, pending = [], canary, isInUse } = updates;
+  if (install === undefined || Math.abs(at - frozenAt) < freezeEveryMs) return false;
+  if (begun.length > 0 || (canary !== undefined && canary.isAbandoned !== true)) return false;
+  if (!snapshot.updateGroups.has(group) || machinesTooOldFor(snapshot, 'packages').length > 0)
+    return false;
+  return !machinesOfGroup(snapshot, group).some(({ id }) => {
+    const task = snapshot.maintenance.get(id)?.task;
+    if (task !== undefined) return task.type === 'reboot' && task.state !== 'waiting';
+    // A freeze that is in use stays until each machine that can get its versions has them.
+    const state = packageReportOf(snapshot, updates, id)?.state ?? 'ready';
+    return isInUse === true && pending.includes(id) && state === 'ready';
+  });
+}
+
+/** Ends the freeze once all machines have answered. One that comes later could see newer versions. */
+function endDownloads(context: PackageContext, updates: PackageUpdates): PackageStep {
+  const { snapshot, at } = context;
+  const { machines, frozenAt, canary } = updates;
+  const reportOf = (id: string) => packageReportOf(snapshot, updates, id);
+  const isAwaited = (id: string): boolean =>
+    snapshot.machines.has(id) && (reportOf(id)?.state ?? 'downloading') === 'downloading';
+  if (machines.some(isAwaited) && Math.abs(at - frozenAt) < downloadLimitMs) return wait;
+  const pending = machines.filter((id) => {
+    const report = reportOf(id);
+    return report?.state === 'ready' && (report.plan.length > 0 || id === canary?.machine);
+  });
+  if (canary === undefined) return write({ ...updates, pending });
+  const report = reportOf(canary.machine);
+  if (canary.isAbandoned === true) {
+    const hasFix = report?.plan.some(({ name, to }) => (canary.packages[name] ?? to) !== to);
+    return hasFix === true
+      ? write({ ...updates, pending, canary: canaryToRepair(canary) })
+      : write({ ...updates, pending: [] });
+  }
+  if (pending.includes(canary.machine)) return write({ ...updates, pending });
+  const why = `It could not download its updates: ${report?.error ?? 'it has not answered'}`;
+  return write({ ...updates, pending, canary: { ...canary, failure: { why, at } } });
+}
+
+/** Follows a machine from its permission to install until it has passed its check or its soak. */
+function followMachine(context: PackageContext, updates: PackageUpdates, id: string): PackageStep {
+  const { snapshot } = context;
+  const { task, cordon } = snapshot.maintenance.get(id) ?? {};
+  const reboot = task?.type === 'reboot' ? task : undefined;
+  const canary = updates.canary?.machine === id ? updates.canary : undefined;
+  const { state, error } = packageReportOf(snapshot, updates, id) ?? {};
+  const fail = (why: string): PackageStep => stop(context, updates, id, why);
+  if (state === 'failed') return fail(`The installation has failed: ${error}`);
+  if (state === 'unavailable') return fail('Its downloaded packages are gone.');
+  if (state === 'ready' && reboot?.state !== 'draining')
+    return fail('It has rebooted or was uncordoned before it could install.');
+  // For other machines, the reboot task reports a problem and keeps the slot, as without packages.
+  if (canary !== undefined && reboot?.problem !== undefined)
+    return fail(`Its update has failed: ${reboot.problem}`);
+  if (!snapshot.machines.has(id)) {
+    if (canary === undefined) return reboot ? wait : write(withMachineUpdated(updates, id));
+    const isLost = reboot?.state !== 'rebooting' && context.isLongAbsent(id);
+    return isLost ? fail('It has become unreachable.') : wait;
+  }
+  if (state !== 'booted') return wait;
+  if (canary === undefined) return reboot ? wait : write(withMachineUpdated(updates, id));
+  if (task === undefined && cordon === undefined) return soak(context, updates, canary);
+  // A soak needs services, so it begins again after an operator's cordon, drain or reboot.
+  const { soak: interrupted, ...rest } = canary;
+  return interrupted === undefined ? wait : write({ ...updates, canary: rest });
+}
+
+function soak(context: PackageContext, updates: PackageUpdates, canary: Canary): PackageStep {
+  const { snapshot, at } = context;
+  const { machine: id, soak: begun } = canary;
+  const { bootId = '', awaySince } = snapshot.machines.get(id) ?? {};
+  const model = context.model();
+  if (begun === undefined) {
+    const started = { bootId, forgiven: crashesOn(model, id), since: at };
+    // A package that was put on hold since the freeze is not installed, and so proves nothing.
+    const packages = packageReportOf(snapshot, updates, id)?.versions ?? {};
+    return write({ ...updates, canary: { ...canary, packages, soak: started } });
+  }
+  const failure = begun.bootId === bootId ? soakFailure(model, canary) : 'it has rebooted';
+  if (failure !== null) return stop(context, updates, id, `During the soak, ${failure}.`);
+  // Without its musterd, the machine reports no crashes.
+  if (awaySince !== null) return wait;
+  const { unexercised, ...loading } = begun;
+  const lacking = (): string[] => [...unexercisedServices(snapshot, updates.group, canary).keys()];
+  const restart = (next: NonNullable<Canary['soak']>): PackageStep =>
+    write({ ...updates, canary: { ...canary, soak: { ...next, since: at } } });
+  if (unexercised === undefined) {
+    const { moves, isComplete } = planSoakLoad(model, updates, canary);
+    if (isComplete || at - begun.since >= loadLimitMs)
+      return restart({ ...loading, unexercised: lacking() });
+    return moves.length === 0 ? wait : { type: 'moves', moves };
+  }
+  const until = begun.since + updates.soakMs;
+  if (at < until) return { type: 'wait', until };
+  // A service has left the machine meanwhile, as in a failover, and has to be soaked again.
+  const isLost = lacking().some((service) => !unexercised.includes(service));
+  return isLost ? restart(loading) : write(withMachineUpdated(updates, id));
+}
+
+/** Stops the rollout at a machine, which from now on has to go first. */
+function stop(
+  { snapshot, at }: PackageContext,
+  updates: PackageUpdates,
+  id: string,
+  why: string,
+): PackageStep {
+  const plan = packageReportOf(snapshot, updates, id)?.plan ?? [];
+  const packages = Object.fromEntries(plan.map(({ name, to }) => [name, to]));
+  const task = snapshot.maintenance.get(id)?.task;
+  const excused = (task?.type === 'reboot' && task.failedBefore) || [];
+  const { soak: _soak, ...first }: Canary = updates.canary ?? { machine: id, packages, excused };
+  // With several slots, another machine may have failed first.
+  const all = first.machine === id ? why : `${first.failure?.why ?? ''} ${id} too: ${why}`;
+  const canary = { ...first, failure: { why: all, at } };
+  const begun = updates.begun.filter((each) => each !== id);
+  return { type: 'record', next: { ...updates, begun, canary }, drains: id };
+}

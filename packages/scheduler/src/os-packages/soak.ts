@@ -1,0 +1,124 @@
+import {
+  describeCrash,
+  isExcused,
+  isSurgeName,
+  lastHealthyVersion,
+  movesUnderWay,
+  maxParallelMoves,
+  osUpdatesRequester,
+  unexercisedServices,
+} from '@muster/core';
+import type { Canary, PackageUpdates, RequestedMove } from '@muster/core';
+import { hasFailedOn, healthStatusOn, hostOfHolder, reportedState } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { movingUnits } from '../model/stored-moves.ts';
+import { affinityGroupOf, decideMove } from '../moves/decide-move.ts';
+import { initialMoveFields, moveOrderFor } from '../moves/move-group.ts';
+import { isFailing } from '../reboots/health.ts';
+
+/** A canary may always get this many units, however few the other machines have. */
+const minUnitLimit = 10;
+
+/** Returns the invocation ids of the crashes that the machine's units report now. */
+export function crashesOn(model: Model, id: string): string[] {
+  return [...(model.hosts.get(id)?.placed.keys() ?? [])].flatMap((name) => {
+    const crash = reportedState(model, name, id)?.crash;
+    return crash === undefined ? [] : (crash.invocationId ?? name);
+  });
+}
+
+/** Returns what has gone wrong with a unit on the soaking canary, or null. */
+export function soakFailure(model: Model, canary: Canary): string | null {
+  const { snapshot } = model;
+  const { machine, soak } = canary;
+  const ofHost = snapshot.machines.get(machine)?.system?.failedUnits ?? [];
+  const failed = ofHost.find((name) => !isExcused(canary, name));
+  if (failed !== undefined) return `${failed} of the host has failed`;
+  const counts = (name: string): boolean =>
+    !isExcused(canary, name) && !isBeingDeployed(model, name, machine);
+  const names = [...(model.hosts.get(machine)?.placed.keys() ?? [])].filter(counts);
+  for (const name of names.sort()) {
+    const crash = reportedState(model, name, machine)?.crash;
+    const isNew = crash !== undefined && !soak?.forgiven.includes(crash.invocationId ?? name);
+    if (isNew && crash.result !== 'success') return `${name}: ${describeCrash(name, crash)}`;
+    if (healthStatusOn(model, name, machine) === 'failing') return `${name} fails its check`;
+    if (hasFailedOn(model, name, machine)) return `${name} has failed`;
+  }
+  // The leader may have taken a failed unit back before its state was seen here.
+  const moves = movesUnderWay(snapshot.moves).filter(({ to }) => to === machine);
+  return moves.find(({ failure, units }) => failure && units.some(counts))?.failure ?? null;
+}
+
+/** A rolling update judges its new version, whose failure says nothing about the packages. */
+function isBeingDeployed({ snapshot }: Model, name: string, machine: string): boolean {
+  const unit = snapshot.units.get(name);
+  const healthy = unit === undefined ? null : lastHealthyVersion(snapshot, unit);
+  const copy = snapshot.assignments.get(name)?.get(machine);
+  return isSurgeName(name) || (healthy !== null && copy?.hash !== healthy);
+}
+
+/**
+ * Chooses moves that bring one instance of each service to the canary. It takes only services that
+ * move without downtime, replicated ones first, and stops at twice a machine's usual number of units.
+ * @returns the new moves, and whether more can follow or some are still under way
+ */
+export function planSoakLoad(
+  model: Model,
+  { group }: PackageUpdates,
+  canary: Canary,
+): { readonly moves: readonly RequestedMove[]; readonly isComplete: boolean } {
+  const { snapshot, hosts } = model;
+  const underWay = movesUnderWay(snapshot.moves);
+  if (underWay.some(({ to }) => to === canary.machine)) return { moves: [], isComplete: false };
+  const total = [...hosts.values()].reduce((sum, { placed }) => sum + placed.size, 0);
+  const limit = Math.max(minUnitLimit, (2 * total) / hosts.size);
+  const services = [...unexercisedServices(snapshot, group, canary)].sort(
+    ([a, ofA], [b, ofB]) => ofB.length - ofA.length || (a < b ? -1 : 1),
+  );
+  const moves: RequestedMove[] = [];
+  const busy = movingUnits(snapshot);
+  let isComplete = true;
+  model.index.tentatively(() => {
+    for (const [, instances] of services) {
+      if ((hosts.get(canary.machine)?.placed.size ?? limit) >= limit) return;
+      const isFull = underWay.length + moves.length >= maxParallelMoves;
+      const names = instances.filter((name) => !isExcused(canary, name));
+      const move = isFull ? 'later' : moveOneOf(model, names, { to: canary.machine, busy });
+      isComplete &&= move === null;
+      if (move !== null && move !== 'later') moves.push(move);
+    }
+  });
+  return { moves, isComplete };
+}
+
+/** Moves the first instance that can go now, in the model too. Null if none will ever be able to. */
+function moveOneOf(
+  model: Model,
+  instances: readonly string[],
+  { to, busy }: { readonly to: string; readonly busy: ReadonlySet<string> },
+): RequestedMove | 'later' | null {
+  let mayGoLater = false;
+  for (const name of instances) {
+    const from = hostOfHolder(model, name);
+    const unit = from?.placed.get(name);
+    if (from === undefined || unit === undefined) continue;
+    // It came along with a unit that `MachineOf=` ties it to.
+    if (model.hosts.get(to)?.placed.has(name) === true) return null;
+    const group = affinityGroupOf(model, unit, from);
+    if (moveOrderFor(group) !== 'successor-first' || isFailing(model, name, from.id)) continue;
+    const budget = { refusal: () => ({ reason: '', isFinal: true }), spend: () => undefined };
+    const decision = decideMove(model, group, from, { budget, busy, isTarget: (id) => id === to });
+    mayGoLater ||= decision.type === 'waits';
+    if (decision.type !== 'goes') continue;
+    const move = { units: group.map((each) => each.name), from: from.id, to };
+    return {
+      ...move,
+      ...initialMoveFields(model, move),
+      order: decision.order,
+      reason: `${to} soaks new packages`,
+      asker: { type: 'user', by: osUpdatesRequester },
+      failedOn: [],
+    };
+  }
+  return mayGoLater ? 'later' : null;
+}

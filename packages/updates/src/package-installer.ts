@@ -1,0 +1,88 @@
+import { ReconcileLoop, StoreUnavailableError } from '@muster/core';
+import type {
+  ClockAndLog,
+  Maintenance,
+  PackageReport,
+  PackageUpdates,
+  WatchedRecords,
+} from '@muster/core';
+import type { PackageManager } from './apt/apt.ts';
+import type { OsStateReporter } from './os-state-reporter.ts';
+
+interface PackageInstallerOptions extends ClockAndLog {
+  readonly machine: string;
+  readonly manager: PackageManager;
+  readonly records: Pick<WatchedRecords<PackageUpdates>, 'snapshot' | 'onChange'>;
+  readonly maintenance: () => Maintenance | null;
+  readonly state: Pick<OsStateReporter, 'found'>;
+}
+
+/** The pause between two passes, while apt is at work or about to be, and otherwise. */
+const resyncMs = { busy: 1000, idle: 60_000 };
+
+/** Downloads and installs this machine's packages when the leader says so, and reports on them. */
+export class PackageInstaller {
+  readonly #options: PackageInstallerOptions;
+  readonly #loop: ReconcileLoop;
+
+  constructor(options: PackageInstallerOptions) {
+    const { clock, log } = options;
+    this.#options = options;
+    this.#loop = new ReconcileLoop({
+      clock,
+      pass: () => this.#pass(),
+      resyncMs: resyncMs.idle,
+      restMs: () => 100,
+      maxBackoffMs: 10_000,
+      onFailure: (err, failures) => {
+        const level = failures === 1 && !(err instanceof StoreUnavailableError) ? 'warn' : 'debug';
+        log[level]({ err }, 'cannot continue the update of packages, will try again');
+      },
+    });
+  }
+
+  /** Never rejects. */
+  async run(signal: AbortSignal): Promise<void> {
+    const unsubscribe = this.#options.records.onChange(() => this.#loop.kick());
+    await this.#loop.run(signal);
+    unsubscribe();
+  }
+
+  async #pass(): Promise<void> {
+    const { machine, records, state } = this.#options;
+    const isInvolved = ({ begun }: PackageUpdates): number => (begun.includes(machine) ? 1 : 0);
+    // A machine that has changed its group is in two records. It finishes a begun update first.
+    const [updates] = [...records.snapshot().records.values()]
+      .filter(({ machines }) => machines.includes(machine))
+      .sort((a, b) => isInvolved(b) - isInvolved(a) || b.frozenAt - a.frozenAt);
+    const packages = updates === undefined ? null : await this.#follow(updates);
+    state.found({ packages });
+    const isBusy =
+      packages?.state === 'downloading' ||
+      packages?.state === 'installing' ||
+      (packages?.state === 'ready' && updates?.begun.includes(machine) === true);
+    this.#loop.setResync(isBusy ? resyncMs.busy : resyncMs.idle);
+  }
+
+  /** Starts the step that is due, and returns the report. */
+  async #follow(updates: PackageUpdates): Promise<PackageReport> {
+    const { machine, manager, maintenance, log } = this.#options;
+    const { frozenAt, install, pending, begun, canary } = updates;
+    const watched = canary?.machine === machine ? Object.keys(canary.packages) : [];
+    const report = await manager.report(frozenAt, watched);
+    if (report === null) {
+      const empty = { frozenAt, plan: [], keptBack: [] };
+      // A download after the others have finished theirs could get newer versions.
+      if (pending !== undefined || install === undefined)
+        return { ...empty, state: 'unavailable', error: 'it waits for the next freeze' };
+      await manager.freeze(frozenAt, install);
+      return (await manager.report(frozenAt, watched)) ?? { ...empty, state: 'downloading' };
+    }
+    const task = maintenance()?.task;
+    const isDrained = task?.type === 'reboot' && task.state === 'draining';
+    if (report.state !== 'ready' || !begun.includes(machine) || !isDrained) return report;
+    log.info({ packages: report.plan.map(({ name }) => name) }, 'installing packages');
+    await manager.install(frozenAt);
+    return { ...report, state: 'installing' };
+  }
+}
