@@ -31,6 +31,7 @@ programs_of() {
     sshd) echo sshd:openssh-server ssh:openssh-client ;;
     pebble) echo pebble-challtestsrv:pebble ;;
     postgresql) echo pg_ctlcluster:postgresql ;;
+    apt) echo apt-get:apt dpkg-deb:dpkg ;;
     nft) echo nft:nftables ;;
     promtool) echo promtool:prometheus ;;
     caddy | chromium | curl | fish | git | haproxy | jq | nginx | restic | rsync | strace | tmux | zsh) echo "$1:$1" ;;

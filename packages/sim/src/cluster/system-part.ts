@@ -1,8 +1,8 @@
 import type { Agent } from '@muster/agent';
 import type { Clock, Log, Systemd } from '@muster/core';
 import type { Registry } from '@muster/registry';
-import { RebootController, OsStateReporter } from '@muster/updates';
-import type { PerBootOsState } from '@muster/updates';
+import { RebootController, OsStateReporter, PackageInstaller } from '@muster/updates';
+import type { PackageManager, PerBootOsState } from '@muster/updates';
 
 interface SystemPartOptions {
   readonly machine: { readonly id: string; readonly bootId: string; readonly isServer: boolean };
@@ -12,19 +12,22 @@ interface SystemPartOptions {
   /** The file in /run. */
   readonly notes: { saved: PerBootOsState | null };
   readonly reboot: () => Promise<void>;
+  readonly apt?: PackageManager;
+  readonly failedUnits?: () => Promise<readonly string[]>;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Runs the real part of musterd that reboots its machine, on a host that needs no update. */
+/** Runs the real part of musterd that updates and reboots its machine. */
 export async function runSystemPart(
   options: SystemPartOptions,
   signal: AbortSignal,
 ): Promise<void> {
-  const { machine, registry, systemd, clients, notes, reboot, clock, log } = options;
+  const { machine, registry, systemd, clients, notes, reboot, apt, clock, log } = options;
   const state = new OsStateReporter({
     bootId: machine.bootId,
     kernel: 'simulated',
+    hasApt: apt !== undefined,
     file: {
       load: () => Promise.resolve(notes.saved),
       save: (saved) => Promise.resolve(void (notes.saved = saved)),
@@ -35,12 +38,24 @@ export async function runSystemPart(
   });
   await state.restore();
   const none = (): Promise<never[]> => Promise.resolve([]);
+  const maintenance = () => registry.maintenance();
+  if (apt !== undefined) {
+    const parts = {
+      manager: apt,
+      records: registry.packageUpdates,
+      maintenance,
+      state,
+      clock,
+      log,
+    };
+    void new PackageInstaller({ machine: machine.id, ...parts }).run(signal);
+  }
   await new RebootController({
     state,
     host: {
       bootedAt: () => Promise.resolve(clock.now()),
       stagedVersion: () => Promise.resolve(null),
-      failedUnits: none,
+      failedUnits: options.failedUnits ?? none,
       blockers: none,
       isGoingDown: () => systemd.isStopping(),
       reboot,
@@ -49,7 +64,7 @@ export async function runSystemPart(
     systemd,
     clients,
     agent: registry.agent,
-    maintenance: () => registry.maintenance(),
+    maintenance,
     localMembers: () => Promise.resolve(machine.isServer ? [machine.id] : []),
     hasFile: () => false,
     askCommand: () => null,

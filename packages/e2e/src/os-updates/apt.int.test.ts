@@ -1,0 +1,200 @@
+// needs: apt
+import { spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import type { InstallScope, PackageReport } from '@muster/core';
+import { AptRepository, fileServer } from '@muster/lab/fixtures/apt-repository';
+import { runProgram } from '@muster/systemd';
+import { Apt } from '@muster/updates';
+
+/* The real apt and dpkg manage a directory here. The lab tests cover the transient units. */
+
+jest.setTimeout(180_000);
+
+let base: string;
+let server: ChildProcess;
+let repository: AptRepository;
+let env: Record<string, string>;
+let frozenAt = 0;
+
+const aptIn = (bootId: string): Apt =>
+  new Apt({ bootId, env, directory: join(base, 'copy'), logs: join(base, 'logs', bootId) });
+
+async function sh(command: string): Promise<string> {
+  const { status, stdout, errorText } = await runProgram(['sh', '-ec', command], {
+    env,
+    timeoutMs: 60_000,
+  });
+  if (status !== 0) throw new Error(`${command}: ${errorText}`);
+  return stdout.trim();
+}
+
+const installed = (): Promise<string> =>
+  sh(
+    "dpkg-query -W -f '${db:Status-Status} ${Package}=${Version}\\n' | sed -n 's/^installed //p' | xargs",
+  );
+
+async function have(...names: string[]): Promise<void> {
+  for (const name of names) await repository.publish(name, '1');
+  await sh(
+    `cd ${repository.directory}/stable; dpkg -i ${names.map((name) => `${name}.deb`).join(' ')}`,
+  );
+}
+
+async function freeze(
+  scope: InstallScope = 'all',
+  watched: string[] = [],
+): Promise<PackageReport | null> {
+  frozenAt += 1;
+  await aptIn('boot').freeze(frozenAt, scope);
+  return aptIn('boot').report(frozenAt, watched);
+}
+
+async function install(boot = 'boot'): Promise<PackageReport | null> {
+  await aptIn(boot).install(frozenAt);
+  return aptIn(boot).report(frozenAt, []);
+}
+
+beforeEach(async () => {
+  base = mkdtempSync(join(tmpdir(), 'muster-apt-'));
+  const root = join(base, 'root');
+  const folders =
+    'etc/apt/apt.conf.d etc/apt/preferences.d var/lib/dpkg var/lib/apt var/log/apt ../bin';
+  for (const folder of folders.split(' ')) mkdirSync(join(root, folder), { recursive: true });
+  repository = new AptRepository(join(base, 'repository'));
+  server = spawn(process.execPath, [
+    '-e',
+    fileServer,
+    '--',
+    repository.directory,
+    '127.0.0.1',
+    '0',
+  ]);
+  const [port] = await once(server.stdout ?? server, 'data');
+  const files = {
+    'root/var/lib/dpkg/status': '',
+    'root/etc/apt/sources.list': repository.sources(`http://127.0.0.1:${Number(port)}`),
+    'apt.conf': `Dir "${root}"; Dir::State::Status "${root}/var/lib/dpkg/status"; APT::Sandbox::User "root";
+      DPkg::Options { "--root=${root}"; "--log=${root}/log"; }; DPkg::Inhibit-Shutdown "false";`,
+    'bin/systemctl': '#!/bin/sh\necho inactive; echo inactive',
+    'bin/systemd-run': '#!/bin/sh\nwhile [ "$1" != -- ]; do shift; done; shift; "$@" || true',
+    'bin/sync': '#!/bin/sh',
+  };
+  for (const [name, text] of Object.entries(files))
+    writeFileSync(join(base, name), text, { mode: 0o755 });
+  env = {
+    PATH: `${base}/bin:/usr/sbin:/usr/bin:/sbin:/bin`,
+    APT_CONFIG: join(base, 'apt.conf'),
+    DPKG_ROOT: root,
+    DPKG_ADMINDIR: join(root, 'var/lib/dpkg'),
+    DPKG_FORCE: 'not-root,script-chrootless',
+  };
+  if ((await installed()) !== '') throw new Error('dpkg sees the packages of this computer');
+});
+
+afterEach(async () => {
+  server.kill();
+  await once(server, 'close');
+  rmSync(base, { recursive: true });
+});
+
+test('the frozen versions are installed, although the archive has replaced them', async () => {
+  await have('app', 'held', 'later-held', 'rival', 'remover');
+  await repository.publish('library', '1');
+  await repository.publish('app', '2', { control: 'Depends: library' });
+  await repository.publish('remover', '2', { control: 'Conflicts: rival' });
+  for (const name of ['held', 'later-held']) await repository.publish(name, '2');
+  await sh('apt-mark hold held');
+  expect(await aptIn('boot').report(frozenAt + 1, [])).toBeNull();
+  expect(await freeze('all', ['app'])).toEqual({
+    frozenAt,
+    state: 'ready',
+    plan: [
+      { name: 'app', from: '1', to: '2' },
+      { name: 'later-held', from: '1', to: '2' },
+      { name: 'library', to: '1' },
+    ],
+    keptBack: ['held', 'remover'],
+    versions: { app: '1' },
+  });
+
+  await repository.publish('app', '3');
+  await sh('apt-mark hold later-held');
+  expect(await install()).toMatchObject({ state: 'installed' });
+  expect(await installed()).toBe('app=2 held=1 later-held=1 library=1 remover=1 rival=1');
+  expect(await sh('apt-mark showauto')).toBe('library');
+  expect(await aptIn('next').report(frozenAt, [])).toMatchObject({ state: 'booted' });
+});
+
+test('install=security takes a security update that a later version hides, and nothing else', async () => {
+  await have('app', 'other');
+  await repository.publish('app', '2', { suite: 'stable-security' });
+  for (const name of ['app', 'other']) await repository.publish(name, '3');
+  const first = await freeze('security');
+  expect(first).toMatchObject({ plan: [{ name: 'app', to: '2', isSecurity: true }], keptBack: [] });
+  expect(first?.securitySince).toBeGreaterThan(0);
+  expect((await freeze('security'))?.securitySince).toBe(first?.securitySince);
+  expect(await install()).not.toHaveProperty('securitySince');
+  expect(await installed()).toBe('app=2 other=1');
+});
+
+test('a failing postinst is reported, and a new freeze with the fixed version repairs it', async () => {
+  await have('app');
+  await repository.publish('app', '2', { files: { '/DEBIAN/postinst': '#!/bin/sh\nexit 1' } });
+  await freeze();
+  const error = expect.stringMatching(/package app .* post-installation script/);
+  expect(await install()).toMatchObject({ state: 'failed', error });
+  expect(await freeze()).toMatchObject({ state: 'ready', plan: [{ name: 'app', to: '2' }] });
+  await repository.publish('app', '3');
+  await freeze();
+  expect(await install()).toMatchObject({ state: 'installed' });
+  expect(await installed()).toBe('app=3');
+});
+
+test.each(['preinst', 'postinst'])(
+  'a new freeze repairs a dpkg that died in a %s',
+  async (script) => {
+    await have('app', 'other');
+    const dying = `#!/bin/sh\n[ -e ${base}/died ] || { touch ${base}/died; kill -9 $PPID; }`;
+    await repository.publish('app', '2', { files: { [`/DEBIAN/${script}`]: dying } });
+    await repository.publish('other', '2');
+    await freeze();
+    await install();
+    const error = 'a reboot has interrupted it';
+    expect(await aptIn('next').report(frozenAt, [])).toMatchObject({ state: 'failed', error });
+    expect(await freeze()).toMatchObject({ state: 'ready' });
+    expect(await install('next')).toMatchObject({ state: 'installed' });
+    expect(await installed()).toBe('app=2 other=2');
+  },
+);
+
+test('a changed configuration file stays, and kernels that nothing needs go', async () => {
+  const version = (text: string) => ({
+    files: { '/etc/app.conf': text, '/DEBIAN/conffiles': '/etc/app.conf\n' },
+  });
+  await have('linux-image-1.0.0-1', 'linux-image-1.0.0-2', 'linux-image-1.0.0-3', 'unused');
+  await repository.publish('app', '1', version('one'));
+  await sh(
+    `dpkg -i ${repository.directory}/stable/app.deb; apt-mark auto unused linux-image-1.0.0-1`,
+  );
+  writeFileSync(join(base, 'root/etc/app.conf'), 'mine');
+  await repository.publish('app', '2', version('two'));
+  await freeze();
+  expect(await install()).toMatchObject({ state: 'installed' });
+  expect(await installed()).toBe('app=2 linux-image-1.0.0-2=1 linux-image-1.0.0-3=1 unused=1');
+  expect(readFileSync(join(base, 'root/etc/app.conf'), 'utf8')).toBe('mine');
+});
+
+test('a source that cannot be read fails the freeze, since the time of the first failure', async () => {
+  await have('app');
+  rmSync(join(repository.directory, 'stable'), { recursive: true });
+  const first = await freeze();
+  expect(first).toMatchObject({ state: 'unavailable', error: expect.stringMatching(/^E: /) });
+  expect(first?.failingSince).toBeGreaterThan(0);
+  expect((await freeze())?.failingSince).toBe(first?.failingSince);
+  await new AptRepository(repository.directory).publish('app', '1');
+  expect(await freeze()).toEqual({ frozenAt, state: 'ready', plan: [], keptBack: [] });
+});

@@ -1,0 +1,264 @@
+import { actOnPackageRollout, renderOsUpdates, writeUpdateGroup } from '@muster/api';
+import type { PackageReport } from '@muster/core';
+import type { OsUpdatesBody, PackageAction, UpdateGroupPatch } from '@muster/protocol';
+import { createExplainer } from '@muster/scheduler';
+import type { PackageManager, PerBootOsState } from '@muster/updates';
+import { runSystemPart } from '../cluster/system-part.ts';
+import { MemoryCluster } from './cluster.ts';
+import type { MemoryMachine } from './cluster.ts';
+
+const log = {
+  debug: () => undefined,
+  info: () => undefined,
+  warn: () => undefined,
+  error: () => undefined,
+};
+const installMs = 20_000;
+const crashAfterMs = 25_000;
+
+/**
+ * The package manager of one machine. A version says what it does: `2-failing` cannot be installed,
+ * `2-offline` cuts the network, `2-no-ssh` fails the host's ssh.service, and `2-crashing` ends the instances of `app@` after 25 s.
+ */
+export class FakeApt implements PackageManager {
+  readonly installed = new Map([['app', '1']]);
+  readonly held = new Set<string>();
+  readonly #cluster: PackageCluster;
+  readonly #machine: MemoryMachine;
+  #frozen: Pick<PackageReport, 'frozenAt' | 'plan'> | null = null;
+  #run: { readonly endsAt: number; readonly bootId: string; isCut?: true } | null = null;
+
+  constructor(cluster: PackageCluster, machine: MemoryMachine) {
+    this.#cluster = cluster;
+    this.#machine = machine;
+  }
+
+  has(defect: string): boolean {
+    return [...this.installed.values()].some((version) => version.endsWith(defect));
+  }
+
+  get isBusy(): boolean {
+    return (
+      this.#run !== null && !this.#run.isCut && this.#cluster.clock.monotonic() < this.#run.endsAt
+    );
+  }
+
+  losePower(): void {
+    if (this.#run !== null && this.isBusy) this.#run.isCut = true;
+  }
+
+  async report(frozenAt: number, watched: readonly string[]): Promise<PackageReport | null> {
+    if (this.#frozen?.frozenAt !== frozenAt) return null;
+    const { plan } = this.#frozen;
+    const versions = Object.fromEntries(
+      [...this.installed].filter(([name]) => watched.includes(name)),
+    );
+    const common = { frozenAt, plan, keptBack: [], versions };
+    if (this.#run === null) return { ...common, state: 'ready' };
+    if (this.isBusy) return { ...common, state: 'installing' };
+    if (this.#run.isCut || this.has('-failing'))
+      return { ...common, state: 'failed', error: 'dpkg' };
+    return { ...common, state: this.#run.bootId === this.#machine.bootId ? 'installed' : 'booted' };
+  }
+
+  async freeze(frozenAt: number): Promise<void> {
+    const plan = [...this.installed].flatMap(([name, from]) => {
+      const to = this.#cluster.archive.get(name) ?? from;
+      return to === from ? [] : { name, from, to };
+    });
+    if (this.isBusy) this.#cluster.violations.push(`${this.#machine.id} has frozen during dpkg`);
+    this.#frozen = { frozenAt, plan };
+    this.#run = null;
+  }
+
+  async install(): Promise<void> {
+    const { clock, machines, installers, violations } = this.#cluster;
+    const { id, bootId } = this.#machine;
+    this.#run = { endsAt: clock.monotonic() + installMs, bootId };
+    for (const { name, to } of this.#frozen?.plan ?? [])
+      if (!this.held.has(name)) this.installed.set(name, to);
+    installers.push(id);
+    const movable = (await this.#machine.up()).filter((name) => name.startsWith('app@'));
+    if (machines.length > 1 && movable.length > 0) violations.push(`${id} installs undrained`);
+  }
+
+  async isInstalling(): Promise<boolean> {
+    return this.isBusy;
+  }
+}
+
+interface Host {
+  readonly machine: MemoryMachine;
+  readonly apt: FakeApt;
+  readonly notes: { saved: PerBootOsState | null };
+  stop: AbortController;
+  wantsReboot: boolean;
+  /** Since when each instance of `app@` has been active. */
+  upSince: ReadonlyMap<string, number>;
+}
+
+/** A cluster in memory with the real leader, agents and installers, and a fake apt. */
+export class PackageCluster extends MemoryCluster {
+  readonly archive = new Map<string, string>();
+  /** The machines that have begun an installation, in order. */
+  readonly installers: string[] = [];
+  readonly violations: string[] = [];
+  readonly hosts: readonly Host[];
+
+  constructor(count: number) {
+    super(count, { leasesExpire: true });
+    this.hosts = this.machines.map((machine) => {
+      const apt = new FakeApt(this, machine);
+      const stop = new AbortController();
+      return { machine, apt, stop, notes: { saved: null }, wantsReboot: false, upSince: new Map() };
+    });
+  }
+
+  override async start(): Promise<void> {
+    for (const host of this.hosts) await this.#startMusterd(host);
+    await this.clock.advance(15_000);
+  }
+
+  override async stop(): Promise<void> {
+    for (const { stop } of this.hosts) stop.abort();
+    await super.stop();
+  }
+
+  host(id: string | undefined): Host {
+    const found = this.hosts.find(({ machine }) => machine.id === id);
+    if (found === undefined) throw new Error(`there is no machine ${id}`);
+    return found;
+  }
+
+  /** Returns the ids of the machines that have this version of a package. */
+  having(version: string, name = 'app'): string[] {
+    return this.hosts.flatMap(({ machine, apt }) =>
+      apt.installed.get(name) === version ? machine.id : [],
+    );
+  }
+
+  /** Calls the API on a machine that has its network, and lets time pass for its retries. */
+  async call<T>(
+    request: (writer: Parameters<typeof writeUpdateGroup>[0]) => Promise<T>,
+  ): Promise<T> {
+    const { units } = this.#reachable().registry;
+    const { signal } = new AbortController();
+    const result = request({ units, clock: this.clock, origin: { by: 'test' }, signal });
+    const settled = Promise.allSettled([result]);
+    await this.clock.advance(500);
+    while ((await Promise.race([settled, Promise.resolve(null)])) === null)
+      await this.clock.advance(500);
+    return result;
+  }
+
+  async set(patch: UpdateGroupPatch | null): Promise<void> {
+    await this.call((writer) => writeUpdateGroup(writer, 'default', patch));
+  }
+
+  async act(action: PackageAction): Promise<void> {
+    await this.call((writer) => actOnPackageRollout(writer, 'default', action));
+  }
+
+  async snapshot() {
+    return (await this.call(({ units }) => units.cluster())).snapshot();
+  }
+
+  async updates(): Promise<OsUpdatesBody> {
+    return renderOsUpdates(await this.snapshot(), createExplainer(), {
+      at: this.clock.now(),
+      members: null,
+    });
+  }
+
+  async rollout() {
+    return (await this.updates()).packageRollouts?.[0];
+  }
+
+  /** Lets time pass until `isDone`. @throws after 20 minutes */
+  async until(isDone: () => boolean | Promise<boolean>): Promise<void> {
+    const end = this.clock.monotonic() + 20 * 60_000;
+    while (!(await isDone())) {
+      if (this.clock.monotonic() > end)
+        throw new Error(JSON.stringify(await this.updates(), null, 1));
+      await this.run(1000);
+    }
+  }
+
+  async untilStage(...stages: string[]): Promise<void> {
+    await this.until(async () => stages.includes((await this.rollout())?.stage ?? ''));
+  }
+
+  async run(ms: number): Promise<void> {
+    for (const end = this.clock.monotonic() + ms; this.clock.monotonic() < end;) {
+      await this.clock.advance(1000);
+      for (const host of this.hosts) await this.#behave(host);
+    }
+  }
+
+  async restartMusterd(host: Host): Promise<void> {
+    host.stop.abort();
+    await host.machine.kill(4000);
+    await this.#startMusterd(host);
+  }
+
+  async changeLeader(): Promise<void> {
+    const { leader } = await this.snapshot();
+    if (leader !== null) await this.restartMusterd(this.host(leader.machine));
+  }
+
+  async cutPower(host: Host): Promise<void> {
+    host.apt.losePower();
+    host.wantsReboot = false;
+    host.stop.abort();
+    await host.machine.kill(10_000);
+    host.machine.reboot();
+    await this.#startMusterd(host);
+  }
+
+  async #behave(host: Host): Promise<void> {
+    const { machine, apt } = host;
+    if (apt.has('-offline')) this.store.outage(true, machine.id);
+    if (host.wantsReboot && apt.isBusy) this.violations.push(`${machine.id} reboots during dpkg`);
+    if (host.wantsReboot) await this.cutPower(host);
+    const now = this.clock.monotonic();
+    const up = apt.has('-crashing')
+      ? (await machine.up()).filter((name) => name.startsWith('app@'))
+      : [];
+    const upSince = new Map(up.map((name) => [name, host.upSince.get(name) ?? now]));
+    for (const [name, since] of upSince) {
+      if (now - since < crashAfterMs) continue;
+      machine.systemd.exit(name, 1);
+      upSince.delete(name);
+    }
+    host.upSince = upSince;
+  }
+
+  #reachable(): MemoryMachine {
+    return this.hosts.find(({ apt }) => !apt.has('-offline'))?.machine ?? this.machine(1);
+  }
+
+  async #startMusterd(host: Host): Promise<void> {
+    const { machine, apt, notes } = host;
+    machine.start();
+    if (apt.has('-offline')) this.store.outage(true, machine.id);
+    await this.clock.advance(1);
+    const { id, bootId, registry, systemd, agent } = machine;
+    if (agent === undefined) throw new Error(`${id} has no agent`);
+    host.stop = new AbortController();
+    const reboot = async (): Promise<void> => void (host.wantsReboot = true);
+    const parts = {
+      registry,
+      systemd,
+      notes,
+      reboot,
+      log,
+      clock: this.clock,
+      clients: agent.leaving,
+    };
+    const failedUnits = async () => (apt.has('-no-ssh') ? ['ssh.service'] : []);
+    void runSystemPart(
+      { ...parts, machine: { id, bootId, isServer: false }, apt, failedUnits },
+      host.stop.signal,
+    );
+  }
+}
