@@ -87,7 +87,7 @@ function destroyedProjectWarner({ snapshot, destroyed, next }: RevisionDraft) {
   );
   const ofRuns = next.forgetsRuns
     ? 'its runs are forgotten, so it runs again if the project is created again'
-    : 'its runs are remembered, so a version that has run is skipped if the project is created again; --forget-runs changes that';
+    : 'its runs are remembered, so a version that has run is skipped if the project is created again; add --forget-runs to the destroy to change that';
   return (unit: string): string[] => [
     ...unused
       .filter(([, users]) => users.has(unit))

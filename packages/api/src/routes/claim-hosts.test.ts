@@ -241,3 +241,11 @@ test('a start and a plan say what a route still lacks', async () => {
   });
   expect(await warnings(unit('a', shop))).toEqual([]);
 });
+
+test("a container cannot take the name that Quadlet gives another project's container", async () => {
+  const container = (name: string, line = '') =>
+    unit(name, `[Container]\nImage=a.test/db:1\n${line}`);
+  await client.applyProject('one', { units: [container('cache')] });
+  const taking = { units: [container('other', 'ContainerName=systemd-cache\n')] };
+  await expect(client.applyProject('two', taking)).rejects.toThrow('container name systemd-cache');
+});

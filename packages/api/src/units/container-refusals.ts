@@ -88,6 +88,14 @@ function machineWideNames({ name, text, project }: OwnedUnitFile): NameUse[] {
   ];
 }
 
+/** Quadlet's name for a container without `ContainerName=`, which another unit could spell out. */
+function defaultContainerName({ name, text, project }: OwnedUnitFile): NameUse[] {
+  if (!/^\[Container\]/m.test(text) || /^ContainerName=./m.test(text)) return [];
+  return [
+    { name, project, key: `container name systemd-${parseUnitName(name).stem.replace('@', '_')}` },
+  ];
+}
+
 function volumesAmong(data: readonly string[], user: Omit<NameUse, 'key'>): NameUse[] {
   const volumes = data.filter((source) => /^\w[^/$]*$/.test(source));
   return volumes.map((volume) => ({ ...user, key: `volume ${volume}`, isVolume: true }));
@@ -105,7 +113,7 @@ function namesInUse(snapshot: ClusterSnapshot): NameUse[] {
   const ofUnits = [...stored, ...listed]
     .map((unit) => ({ ...unit, text: snapshot.files.get(unit.hash) ?? '' }))
     .filter(mayRunContainers)
-    .flatMap(machineWideNames);
+    .flatMap((unit) => [...machineWideNames(unit), ...defaultContainerName(unit)]);
   const ofDestroyed = [...snapshot.pins.values()].flatMap(({ unit: name, project, data = [] }) =>
     snapshot.units.has(name)
       ? []

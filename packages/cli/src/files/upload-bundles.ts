@@ -177,7 +177,7 @@ async function sendBundle(
     progress.show(
       done < bytes
         ? `Sending ${label} (${formatByteSize(done)} of ${formatByteSize(bytes)})`
-        : `Waiting until the keepers have stored ${label}`,
+        : `Waiting until the bundle replicas have stored ${label}`,
     );
   }, 200);
   try {
