@@ -496,7 +496,6 @@ export {
   describeBudgetExcess,
   makeInstanceCounter,
   splitHandoverStep,
-  handoversOf,
   handoverWorkload,
   handoverStepBudget,
 } from './projects/handovers.ts';
