@@ -338,6 +338,7 @@ function describeChange(change: ChangeBatch['changes'][number]): string {
       return `maintenance of ${change.machine}${what(change)}`;
     case 'restore':
     case 'updates':
+    case 'packages':
     case 'credential':
     case 'home':
     case 'change':

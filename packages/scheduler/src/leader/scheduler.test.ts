@@ -34,6 +34,7 @@ async function lead(
     writeChanges: () => Promise.resolve('committed' as const),
     writeRollout: () => Promise.resolve('committed' as const),
     writeTask: () => Promise.resolve('committed' as const),
+    writePackageUpdates: () => Promise.resolve('committed' as const),
     writeMaintenance: () => Promise.resolve('committed' as const),
     endLosses: () => Promise.resolve(),
     endHold: () => Promise.resolve('committed' as const),

@@ -68,6 +68,7 @@ async function writeWith(
     writeRollout: async () => 'committed',
     writeSurgeCopies: async () => 'committed',
     writeTask: async () => 'committed',
+    writePackageUpdates: async () => 'committed',
     writeMoves: async () => 'committed',
     writeAddresses: async () => 99,
     writeReleases: async () => 99,
