@@ -66,6 +66,8 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
   const awaitsSoak = updates?.canary?.machine === machine.id && updates.begun.includes(machine.id);
   if (isCurrent && awaitsSoak && isCordonedOrDraining(snapshot.maintenance.get(machine.id)))
     return { packages, state: 'waiting', why: 'its soak begins after `musterctl uncordon`' };
+  const failure = updates?.canary?.machine === machine.id ? updates.canary.failure : undefined;
+  if (isCurrent && failure !== undefined) return { packages, state: 'waiting', why: failure.why };
   if (isCurrent) return { packages };
   const isKnown = state !== 'downloading' && state !== 'unavailable';
   const mayBeCurrent = !isKnown && machine.system?.rebootNeed !== 'yes';

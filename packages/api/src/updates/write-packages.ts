@@ -104,12 +104,16 @@ export async function actOnPackageRollout(
       );
     const { task, cordon } = snapshot.maintenance.get(canary.machine) ?? {};
     if (task?.type === 'reboot' && updates.begun.includes(canary.machine))
-      throw notNow(`${nameOf(snapshot, canary.machine)} is being updated: wait for its check`);
+      throw notNow(
+        `${nameOf(snapshot, canary.machine)} is being updated: wait for its check, or end that with \`musterctl uncordon\``,
+      );
     if (action === 'accept') {
       const isOurs = (cordon ?? task)?.origin.by === osUpdatesRequester && task?.type !== 'reboot';
       drained = isOurs ? canary.machine : undefined;
       const { state, versions = {} } = packageReportOf(snapshot, updates, canary.machine) ?? {};
-      if (state !== 'booted' || canary.isAbandoned === true)
+      if (canary.isAbandoned === true)
+        throw notNow(`the update was abandoned: run \`${updatesCommand('start', group)}\` first`);
+      if (state !== 'booted')
         throw notNow(
           `${nameOf(snapshot, canary.machine)} has to install its packages and boot with them first: run \`${updatesCommand('start', group)}\``,
         );

@@ -50,7 +50,7 @@ function stageLines({ stage, group, canary, pending }: Rollout, { now }: Display
       `The rollout is abandoned until ${command('start')}, or until ${machine} has an update for one of: ${list}`,
     ];
   if (stage === 'stopped') {
-    const ways = `${command('start')} repairs it first. See also ${command('accept')} and ${command('abandon')}.`;
+    const ways = '`musterctl status` lists the ways to continue.';
     return [`The rollout has stopped at ${machine}, with ${list}.`, failure ?? '', ways];
   }
   if (stage !== 'soaking') return [`${machine} is the canary for ${list}.`];

@@ -9,7 +9,7 @@ import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.t
 const dayMs = 86_400_000;
 
 export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
-  [...snapshot.packageUpdates.values()].flatMap(({ group, canary }) => {
+  [...snapshot.packageUpdates.values()].flatMap(({ group, install, canary }) => {
     if (canary?.failure === undefined || canary.isAbandoned === true) return [];
     const { machine, failure, packages } = canary;
     const state = snapshot.machines.get(machine)?.system?.packages?.state;
@@ -21,7 +21,7 @@ export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
         ...(state === 'installing'
           ? ['dpkg still runs there. To end it: systemctl stop muster-install']
           : []),
-        `Once the cause is fixed, repair the machine and continue: ${updatesCommand('start', group)}`,
+        `Once the cause is fixed${install ? '' : ' and install= is set again'}, repair the machine and continue: ${updatesCommand('start', group)}`,
         ...(state === 'booted'
           ? [`If the packages are not at fault: ${updatesCommand('accept', group)}`]
           : []),

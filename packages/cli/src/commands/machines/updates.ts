@@ -22,11 +22,12 @@ const switches = [
 const packageActions = {
   start: {
     description: 'install the pending packages now, without the window, or repair a failed update',
-    result: 'has started. `musterctl updates` shows its progress',
+    result:
+      'goes on without the window. `musterctl updates` shows whether there are updates, and their progress',
   },
   accept: {
     description: 'let the other machines install the packages that the canary has',
-    result: 'is accepted. The other machines follow',
+    result: 'is accepted',
   },
   abandon: {
     description: 'give up a package update, and wait for newer versions',
