@@ -7,6 +7,7 @@ import { soak } from './soak.ts';
 import { say, Stage } from './stage.ts';
 import { isGood, markdownOf, storedOnce, summaryOf } from './tally.ts';
 import type { Row } from './tally.ts';
+import { badUpdate, goodUpdate } from './update-scenes.ts';
 
 /* This is `npm run demo`. Its script names the lab and the scenes, and removes the lab. */
 
@@ -35,6 +36,9 @@ None is repeated, unless HTTP/2 says that it was not processed.`);
   return rows.every(isGood) && kept === confirmed.length;
 }
 
+/** These scenes run only if they are named, as `npm run demo:updates` does. */
+const named = new Map([...scenes, ['good-update', goodUpdate], ['bad-update', badUpdate]]);
+
 function main(): void {
   const lab = new Lab(process.argv[2]);
   const names = process.argv.slice(3);
@@ -43,10 +47,10 @@ function main(): void {
       ? [...scenes.values()]
       : names.map((name) => {
           const soaked = /^soak(?:=([1-9]\d*))?$/.exec(name);
-          const scene = soaked === null ? scenes.get(name) : soak(Number(soaked[1] ?? 60));
+          const scene = soaked === null ? named.get(name) : soak(Number(soaked[1] ?? 60));
           if (scene !== undefined) return scene;
           process.stderr.write(
-            `demo: there is no scene '${name}', only ${[...scenes.keys()].join(', ')}, soak\n`,
+            `demo: there is no scene '${name}', only ${[...named.keys()].join(', ')}, soak\n`,
           );
           return process.exit(2);
         });

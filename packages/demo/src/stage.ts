@@ -28,21 +28,21 @@ export class Stage {
   readonly machines: readonly MachineIdentity[];
   /** The floating address. */
   readonly address: string;
-  readonly #outside: Outside;
+  readonly outside: Outside;
   /** musterctl talks to this machine. */
   #via: MachineIdentity;
 
   constructor(cluster: Cluster, outside: Outside) {
     this.cluster = cluster;
     this.machines = [...cluster.numbers.values()].map((machine) => cluster.at(machine));
-    this.#outside = outside;
+    this.outside = outside;
     this.#via = cluster.at(1);
     this.address = this.#via.address.replace(/\d+$/, '250');
   }
 
   /** Deploys the shop, and lets customers in when the floating address serves it. */
   async open(): Promise<Customers> {
-    const [{ lab }, outside] = [this.cluster, this.#outside];
+    const [{ lab }, outside] = [this.cluster, this.outside];
     await cp(`${repository}/units`, `${outside.directory}/units`, { recursive: true });
     await symlink(`${repository}/scripts`, `${outside.directory}/scripts`);
     await this.type(`sed -i 's/ADDRESS=$/&${this.address}/' units/floating-ip/floating-ip.service`);
@@ -69,15 +69,15 @@ export class Stage {
   async type(command: string, wanted: number | 'any' = 0): Promise<void> {
     say(`$ ${command}`);
     const script = `exec 2>&1 </dev/null
-      cd ${quote(this.#outside.directory)} || exit 125
+      cd ${quote(this.outside.directory)} || exit 125
       unset MUSTER_TUNNEL
       PATH=$PWD/scripts:$PATH
       ${command.replace(/^musterctl /, 'exec $&')}`;
-    const { child } = this.#outside.start(['sh', '-c', script], {
+    const { child } = this.outside.start(['sh', '-c', script], {
       LAB_NAME: this.cluster.lab.name,
       MUSTER_ENDPOINT: `unix:${this.#via.socket}`,
       // The user's own settings must not lead these commands to a real cluster.
-      XDG_CONFIG_HOME: this.#outside.directory,
+      XDG_CONFIG_HOME: this.outside.directory,
     });
     child.stdout.pipe(process.stdout);
     const limit = setTimeout(() => child.kill('SIGKILL'), commandLimitMs);
