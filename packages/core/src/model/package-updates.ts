@@ -46,7 +46,7 @@ export interface PackageReport {
   readonly keptBack: readonly string[];
   /** Only on the canary: the versions in which it has `Canary.packages` installed. */
   readonly versions?: PackageVersions;
-  /** What apt or dpkg said, for `unavailable` and `failed`. */
+  /** The error message of apt or dpkg, for `unavailable` and `failed`. */
   readonly error?: string;
   /** Since when each download has failed, in ms since the epoch. */
   readonly failingSince?: number;
@@ -101,7 +101,7 @@ export interface PackageUpdates {
   readonly begun: readonly string[];
   /** A machine has begun to install from this freeze, so the others get the same versions. */
   readonly isInUse?: true;
-  /** Who ran `updates start`. The rollout of this freeze then ignores the window. */
+  /** The user who ran `updates start`. The rollout of this freeze then ignores the window. */
   readonly startedBy?: Origin;
   /** The latest version of each package that has passed a soak. */
   readonly soaked: PackageVersions;

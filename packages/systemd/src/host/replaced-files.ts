@@ -61,7 +61,7 @@ function readPids(path: string): number[] {
 /**
  * A package's new library often has another file name, so a removed file counts too. Applications
  * in /opt and /usr/local also load temporary files, so there a new file must have taken its place.
- * What is mapped from anywhere else is a unit's own data, shared memory or generated code.
+ * Mappings from anywhere else are a unit's own data, shared memory or generated code.
  */
 function wasInstalled(file: string, root: string): boolean {
   const path = file.startsWith(root) ? file.slice(root.length) : '';
