@@ -1,4 +1,3 @@
-import { isIP } from 'node:net';
 import {
   clientPorts,
   formatPortSpan,
@@ -6,6 +5,8 @@ import {
   projectSliceName,
 } from '@muster/core/confinement';
 import type { PortSpan, StoredLimits } from '@muster/core/confinement';
+import { addressRules, block, tableScripts, withSet } from '../nftables/script.ts';
+import type { TablePair } from '../nftables/script.ts';
 
 export type ProjectNetwork = Pick<StoredLimits, 'project' | 'ports' | 'connect' | 'createdAt'>;
 
@@ -17,7 +18,6 @@ export interface IsolationPolicy {
   readonly addresses: readonly string[];
 }
 
-/** The ordinary table outlasts its process, and the owned one outlasts `nft flush ruleset`. */
 export const isolationTables = { ordinary: 'muster', owned: 'muster-owned' } as const;
 export const refusalCounterPrefix = 'refused-';
 export const confinedSliceName = 'confined.slice';
@@ -32,25 +32,11 @@ export function isIsolated({ connect }: ProjectNetwork): boolean {
 }
 
 /**
- * Returns an nftables script for each of the two tables, which have the same rules. A script is one
- * transaction. nft turns the path of a slice into the id of its cgroup, so all slices must exist.
+ * nft turns the path of a slice into the id of its cgroup, so all slices must exist.
  * @param cgroupPrefix - the path of the cgroup2 hierarchy below /sys/fs/cgroup, such as `unified/`
  */
-export function isolationScripts(
-  policy: IsolationPolicy,
-  cgroupPrefix: string,
-): Record<keyof typeof isolationTables, string> {
-  const { ordinary, owned } = isolationTables;
-  const table = (name: string, priority: number, ...flags: string[]): string =>
-    block(`table inet ${name}`, [...flags, ...tableBody(policy, cgroupPrefix, priority)]).join(
-      '\n',
-    );
-  // Both priorities come before NAT, so the rules see the port that the program has asked for.
-  // Flushing the table, unlike deleting it, keeps its counters.
-  return {
-    ordinary: `add table inet ${ordinary}\nflush table inet ${ordinary}\n${table(ordinary, -150)}\n`,
-    owned: `${table(owned, -149, 'flags owner')}\n`,
-  };
+export function isolationScripts(policy: IsolationPolicy, cgroupPrefix: string): TablePair<string> {
+  return tableScripts(isolationTables, (priority) => tableBody(policy, cgroupPrefix, priority));
 }
 
 /** Returns a script with each kind of rule that needs a module of the kernel, for `nft --check`. */
@@ -98,9 +84,6 @@ function tableBody(policy: IsolationPolicy, cgroupPrefix: string, priority: numb
 
 /** These rules accept the destinations that are open to every project, and return for the others. */
 function sharedRules({ projects, addresses }: IsolationPolicy): string[] {
-  // A worker writes its own address to etcd, so the text may be anything.
-  const ofFamily = (family: number): string[] =>
-    addresses.filter((address) => isIP(address) === family && !address.includes('%'));
   return [
     `th dport { ${sharedPorts} } accept`,
     // A machine may have addresses that muster does not know, so this rule names none.
@@ -108,8 +91,7 @@ function sharedRules({ projects, addresses }: IsolationPolicy): string[] {
     // Without connection tracking, answers over UDP need these ports.
     `udp dport ${formatPortSpan(clientPorts)} accept`,
     'fib daddr type { local, broadcast, anycast, multicast } return',
-    ...withSet('ip daddr', ofFamily(4), 'return'),
-    ...withSet('ip6 daddr', ofFamily(6), 'return'),
+    ...addressRules('daddr', addresses, 'return'),
     'accept',
   ];
 }
@@ -137,13 +119,4 @@ function counterOf(project: string): string {
 
 function portList(spans: readonly PortSpan[]): string[] {
   return mergePortSpans(spans).map(formatPortSpan);
-}
-
-/** Returns no rule for an empty set, which nft would refuse. */
-function withSet(match: string, elements: readonly string[], verdict: string): string[] {
-  return elements.length === 0 ? [] : [`${match} { ${elements.join(', ')} } ${verdict}`.trim()];
-}
-
-function block(head: string, lines: readonly string[]): string[] {
-  return [`${head} {`, ...lines.map((line) => `  ${line}`), '}'];
 }
