@@ -25,7 +25,7 @@ const sections = {
   units: /^\/v1\/(units|states|plan|wait|failed-changes|timers|homes)\b/,
   projects: /^\/v1\/(projects|limits)\b/,
   machines: /^\/v1\/(machines|machine-names|brake|moves|rebalance|updates)\b/,
-  network: /^\/v1\/(names|targets|routes)\b/,
+  network: /^\/v1\/(names|targets|routes|firewall)\b/,
   secrets: /^\/v1\/credentials\b/,
   files: /^\/v1\/trees\b/,
   access: /^\/v1\/(join|renew|tokens|certificates)\b/,

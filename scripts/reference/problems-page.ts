@@ -39,6 +39,8 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'A machine responds, but cannot follow the restored cluster: the machine or its state is newer than the backup, or its musterd is too old.',
   'machine-absent': `A machine that has units or their data is unreachable. \`units\` lists those that wait for it. ${fix('a-machine-is-unreachable')}`,
   'disk-unwritable': `The state or runtime directory of a machine is full or read-only. ${fix('a-disk-is-full')}`,
+  'firewall-failing':
+    'A machine cannot load the rules of [the firewall](../../guides/firewall.md), or its musterd is too old. Its units keep running.',
   'clock-skew': `A machine's clock differs from the leader's by more than a minute. If most clocks do, the problem names the leader. ${fix('certificates-and-clocks')}`,
   'files-lost':
     'No reachable machine has the [file bundles](../../guides/files.md) that some units need.',

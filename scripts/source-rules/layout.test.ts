@@ -15,14 +15,14 @@ const order: Readonly<Record<string, string>> = {
   protocol: 'schemas',
   files: 'stream disk store',
   backup: '',
-  api: 'http v1 lists access listen render names timers limits routes credentials files rolling-updates units projects machines use updates servers backups restores runs local cluster problems notify inspect journals events about fleet',
+  api: 'http v1 lists access listen render names timers limits firewall routes credentials files rolling-updates units projects machines use updates servers backups restores runs local cluster problems notify inspect journals events about fleet',
   host: 'runtime config state-files machine',
-  provision: 'names credentials files probes isolation',
+  provision: 'names credentials files probes nftables isolation firewall',
   ingress: 'haproxy proxy certificates',
   servers: 'dev-etcd members health maintenance backups notices',
   setup: 'setup address join restore',
   daemon: 'service-manager presence reload',
-  cli: 'args directory output connection help progress files environments file-changes units runs data-move projects sync updates servers backups lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
+  cli: 'args directory output connection help progress files environments file-changes units runs data-move projects sync updates servers setup backups lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
   web: 'model live parts views',
 };
 

@@ -9,6 +9,7 @@ import type {
   Systemd,
 } from '@muster/core';
 import { Applier } from './act/applier.ts';
+import type { UnitFirewall } from './act/applier.ts';
 import { AutoPortAllocator } from './act/auto-ports.ts';
 import type { AutoPortOptions } from './act/auto-ports.ts';
 import { CheckpointCache } from './act/checkpoints.ts';
@@ -66,6 +67,7 @@ export interface AgentOptions
   /** Saves the files of units that are kept after a restore. Units are also kept without it. */
   readonly keptFiles?: KeptUnitFileCollector;
   readonly observer?: AgentObserver;
+  readonly firewall?: UnitFirewall | undefined;
 }
 
 /** Where a pass gets its assignments: from etcd, or from the cache in an offline start. */
@@ -176,7 +178,11 @@ export class Agent {
       this.#loop.kick();
     };
     this.#preparations = new PrerequisiteFetcher(this.#providers, unsettle);
-    this.#ports = new AutoPortAllocator(options, unsettle);
+    this.#ports = new AutoPortAllocator(options, () => {
+      // systemd restarts a crashing unit on its new port without a task.
+      options.firewall?.changed();
+      unsettle();
+    });
     const prober = this.#ports.resolving(options.prober);
     this.#health = new UnitHealthMonitor(withBundleAwareProber({ ...options, prober }), unsettle);
     this.leaving = new ClientDrainController(options, this.#health, unsettle);

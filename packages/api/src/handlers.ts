@@ -8,6 +8,7 @@ import { clusterHandlers } from './cluster/handlers.ts';
 import { credentialHandlers } from './credentials/handlers.ts';
 import { eventHandlers } from './events/handlers.ts';
 import { fileHandlers } from './files/handlers.ts';
+import { firewallHandlers } from './firewall/handlers.ts';
 import { systemdQueryHandlers } from './inspect/handlers.ts';
 import { journalHandlers } from './journals/handlers.ts';
 import { limitsHandlers } from './limits/handlers.ts';
@@ -37,6 +38,8 @@ export interface ApiRoutesOptions extends ApiContext {
   readonly access?: ClusterAuthServices;
   /** Serves `/v1/local/store`. Absent if the cluster was set up by hand. */
   readonly localStore?: LocalEtcdStatusApi | undefined;
+  /** Gets the address of each server that asks for `/v1/local/store`, which needs no etcd. */
+  readonly onServerCall?: ((address: string) => void) | undefined;
   /** Absent if muster does not run the etcd of this cluster. */
   readonly backups?: BackupStreamFactory;
   readonly testNotify?: TestWebhookSender;
@@ -56,6 +59,7 @@ export function createApiRoutes(options: ApiRoutesOptions): readonly ApiRoute[] 
     ...apiInfoHandlers(options, apiOperations),
     ...accessHandlers(options, options.access),
     ...clusterHandlers(options),
+    ...firewallHandlers(options, options.access),
     ...problemHandlers(options),
     ...notifyHandlers(options, options.testNotify),
     ...machineHandlers(options, options.access),
@@ -63,7 +67,7 @@ export function createApiRoutes(options: ApiRoutesOptions): readonly ApiRoute[] 
     ...unitHandlers(options),
     ...systemdQueryHandlers(options),
     ...journalHandlers(options),
-    ...localEtcdStatusHandlers(options.localStore),
+    ...localEtcdStatusHandlers(options.localStore, options.onServerCall),
     ...projectHandlers(options),
     ...limitsHandlers(options, options.access),
     ...failedChangeHandlers(options),

@@ -93,6 +93,20 @@ test('during the hold after a restore, only a server with an older musterd canno
   await join(await tokenFor('admin', 'kim'));
 });
 
+test('while the firewall is on, only a machine that can enforce it joins', async () => {
+  const token = await tokenFor('worker');
+  await cluster.root.setFirewall({ isOn: true });
+  await (await cluster.placed.units.cluster()).atLeast(cluster.placed.store.revision, 5000);
+  const joinWith = (details: Record<string, unknown>) => join(token, { machine, details });
+  await expect(joinWith({ recordVersion: 17 })).rejects.toMatchObject({ code: 'older-version' });
+  await expect(joinWith({ recordVersion: 18, firewallProblem: 'no nft' })).rejects.toThrow(
+    "cannot enforce the cluster's firewall: no nft",
+  );
+  expect(await joinWith({ recordVersion: 18, firewallProblem: null })).toMatchObject({
+    details: { isFirewallChosen: true },
+  });
+});
+
 describe('an older musterd', () => {
   const old = { machine, details: { recordVersion: 12 } };
   const refusal = (feature: string) => ({

@@ -7,6 +7,7 @@ import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
 import { eventOperations } from './events/operations.ts';
 import { fileOperations } from './files/operations.ts';
+import { firewallOperations } from './firewall/operations.ts';
 import { systemdQueryOperations } from './inspect/operations.ts';
 import { journalOperations } from './journals/operations.ts';
 import { limitsOperations } from './limits/operations.ts';
@@ -29,6 +30,7 @@ export const apiOperations = {
   ...apiInfoOperations,
   ...accessOperations,
   ...clusterOperations,
+  ...firewallOperations,
   ...problemOperations,
   ...notifyOperations,
   ...machineOperations,

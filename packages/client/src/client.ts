@@ -3,6 +3,8 @@ import type {
   ClusterProblemsBody,
   ClusterBody,
   EtcdMaintenanceBody,
+  FirewallBody,
+  FirewallPatch,
   PlacementExplainBody,
   JournalLine,
   MergedJournalRequest,
@@ -179,6 +181,8 @@ function clientOver(
     /** Changes the policy of the whole cluster. It does not move units that already run. */
     setPolicy: (policy: Partial<Omit<SchedulerPolicyBody, 'origin'>>) =>
       json<SchedulerPolicyBody>('PATCH', '/v1/cluster', policy),
+    firewall: () => json<FirewallBody>('GET', '/v1/firewall'),
+    setFirewall: (patch: FirewallPatch) => json<FirewallBody>('PATCH', '/v1/firewall', patch),
     states: async () => (await json<UnitStatesBody>('GET', '/v1/states')).states,
     /** Returns null when there is no such unit. */
     unit: (name: string) =>

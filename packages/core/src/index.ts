@@ -414,6 +414,11 @@ export {
 export { unitDnsNames, reachablePorts } from './options/network-name.ts';
 export { describePort, portsConflict } from './options/ports.ts';
 export type { PortClaim } from './options/ports.ts';
+export { firewallPortsOf } from './options/public-ports.ts';
+export type { FirewallPorts } from './options/public-ports.ts';
+export { isPublicAddress, publicAddressWarning } from './model/firewall.ts';
+export type { FirewallSettings } from './model/firewall.ts';
+export { whyFirewallIsOpen } from './status/machine-problems.ts';
 export type { Preferences, SpreadPreference } from './options/preferences.ts';
 export {
   misspeltOptionWarnings,

@@ -44,7 +44,7 @@ export interface AgentComponent {
   readonly retire: () => void;
 }
 
-interface AgentOptions extends Pick<ApiComponents, 'files' | 'runner'> {
+interface AgentOptions extends Pick<ApiComponents, 'files' | 'runner' | 'firewall'> {
   readonly isolation: IsolationController | null;
   readonly offline: OfflineStartComponent;
   /** Called with the reason when this process can no longer register the machine. */
@@ -73,7 +73,7 @@ export function createAgent(context: DaemonContext, options: AgentOptions): Agen
 /** Creates the `Agent` with its dependencies, and returns those that have to be run or closed. */
 function assembleAgent(
   context: DaemonContext,
-  { files, runner, offline, isolation }: AgentOptions,
+  { files, runner, offline, isolation, firewall }: AgentOptions,
 ) {
   const { config, running, registry, metrics, env, clock } = context;
   const { machine } = running;
@@ -95,6 +95,7 @@ function assembleAgent(
     containers,
     unitHost: openBundleMountHost(context),
     hostClash: createConfinementCheck(context, isolation),
+    firewall: firewall ?? undefined,
     prober,
     portStore: new NumberMapFile(join(config.state, 'ports.json'), log),
     upHistoryStore: new NumberMapFile(join(config.state, 'up.json'), log),

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import type { AlertsComponent } from '@muster/alerts';
 import type { PlacementExplainer } from '@muster/core';
 import { KeptUnitsFile } from '@muster/host';
-import type { BundleService } from '@muster/provision';
+import type { BundleService, FirewallController } from '@muster/provision';
 import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
 import type { LocalExecRunner, UsageMeter } from '@muster/systemd';
@@ -21,11 +21,12 @@ export interface ApiComponents {
   readonly runner: LocalExecRunner;
   readonly meter: UsageMeter;
   readonly alerts: AlertsComponent;
+  readonly firewall: FirewallController | null;
 }
 
 export function createApi(
   context: DaemonContext,
-  { files, health, member, runner, meter, alerts }: ApiComponents,
+  { files, health, member, runner, meter, alerts, firewall }: ApiComponents,
   explainer: PlacementExplainer,
 ): DaemonApi {
   const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
@@ -33,6 +34,7 @@ export function createApi(
   const linterOptions = { path: env['PATH'], limitMs: lintTimeoutMs, directory: config.runtime };
   return new DaemonApi({
     ...member?.apiOptions,
+    onServerCall: (address) => firewall?.admit(address),
     units: registry.units,
     bundles: files.bundles.served,
     members: registry.members,

@@ -5,6 +5,7 @@ import type { ExecResult } from '@muster/core';
 import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
 import type { DetectedMachineInfo, MachineRecordUpdater } from '@muster/host';
 import {
+  createFirewallController,
   createHostsFileController,
   createIsolationController,
   createBundleService,
@@ -123,7 +124,8 @@ function createServices(
     clock,
     log: log.child({ component: 'notify' }),
   });
-  const components = { files, health, member, runner, meter, alerts };
+  const firewall = createFirewallController(context);
+  const components = { files, health, member, runner, meter, alerts, firewall };
   const api: DaemonApi = createApi(context, components, explainer);
   return { ...components, api, isolation };
 }
@@ -171,6 +173,7 @@ async function runLoops(
   const loops = Promise.all([
     names.run(stop),
     services.isolation?.run(updateMachine, stop),
+    services.firewall?.run(updateMachine, stop),
     files.run(updateMachine, stop),
     watchMachineProblems(context, { ...services, agent: agent?.agent, updateMachine }, stop),
     agent?.run(stop),

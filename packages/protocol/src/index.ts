@@ -3,6 +3,7 @@ import type * as changes from './schemas/change-responses.ts';
 import type * as cluster from './schemas/cluster-responses.ts';
 import type * as discovery from './schemas/discovery-schemas.ts';
 import type { errorResponse } from './schemas/error-codes.ts';
+import type * as firewall from './schemas/firewall-schemas.ts';
 import type * as limits from './schemas/limits-schemas.ts';
 import type * as machines from './schemas/machine-responses.ts';
 import type * as moves from './schemas/move-responses.ts';
@@ -54,6 +55,8 @@ export { ListCache, longPollTimeoutMs, listRowKeyFunctions } from './list-change
 
 /** The JSON body of every error response under `/v1`. */
 export type ErrorBody = BodyOf<typeof errorResponse>;
+export type FirewallBody = BodyOf<typeof firewall.firewallResponse>;
+export type FirewallPatch = BodyOf<typeof firewall.firewallPatch>;
 export type UnitWriteRequest = BodyOf<typeof requests.unitWriteRequest>;
 export type UnitsDryRunRequest = BodyOf<typeof requests.unitsDryRunRequest>;
 export type WaitRequest = BodyOf<typeof requests.waitRequest>;

@@ -8,6 +8,7 @@ import type {
   Clock,
   Credential,
   EtcdMemberProber,
+  FirewallSettings,
   Leader,
   Log,
   LeaseAgeReader,
@@ -66,6 +67,8 @@ export interface Registry {
   readonly limits: WatchedRecords<StoredLimits>;
   readonly machines: WatchedRecords<Machine>;
   readonly packageUpdates: WatchedRecords<PackageUpdates>;
+  /** Holds at most one record, with the name `firewall`. */
+  readonly firewall: WatchedRecords<FirewallSettings>;
   readonly copies: BundleCopyRegistry;
   readonly proxy: ProxyRegistry;
   readonly contact: StoreConnectivity;
@@ -176,6 +179,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     limits: discovery.limits,
     machines: discovery.machines,
     packageUpdates: discovery.packageUpdates,
+    firewall: discovery.firewall,
     copies: new EtcdBundleCopyRegistry(own),
     proxy: new EtcdProxyRegistry(own),
     units: new EtcdUnitRegistry({ ...common, view, history }),

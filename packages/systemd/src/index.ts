@@ -18,6 +18,8 @@ export {
   findLeftoverDirectory,
   findUnitWithProjectPrefix,
 } from './files/host-clashes.ts';
+export { openAutoPortFiles } from './files/port-files.ts';
+export { readManagedUnitFile } from './files/unit-files.ts';
 export { matchesUnitFileHash } from './files/generated-text.ts';
 export { createBundleMountHost } from './host/local-unit-host.ts';
 export { podmanVersionReader } from './podman/generator.ts';

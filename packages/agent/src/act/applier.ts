@@ -16,9 +16,18 @@ import type { JobType, UnitTask } from '../decide/unit-task.ts';
 import type { CheckpointCache } from './checkpoints.ts';
 import type { AgentObserver } from './observer.ts';
 
+/** Closes the ports that the unit files and `Ports=auto` of this machine have. */
+export interface UnitFirewall {
+  /** Resolves when the rules are current, or cannot be made so. Never rejects. */
+  closePorts(): Promise<void>;
+  /** Brings the rules up to date in the background. */
+  changed(): void;
+}
+
 export interface ApplierOptions extends ClockAndLog {
   readonly systemd: Systemd;
   readonly observer?: Pick<AgentObserver, 'taskEnded'>;
+  readonly firewall?: UnitFirewall | undefined;
 }
 
 /** A job that this process has requested and that has not ended yet, as far as it knows. */
@@ -175,6 +184,9 @@ export class Applier {
       );
     await each((task) => this.#write(task, state));
     await each((task) => this.#remove(task, state));
+    const { firewall } = this.#options;
+    const mayListen = ({ write, job }: UnitTask) => write !== null || (job ?? 'stop') !== 'stop';
+    if (firewall !== undefined && tasks.some(mayListen)) await firewall.closePorts();
     await this.#reload(tasks, state, failed, attempt);
     await each((task) => this.#mark(task));
     const isIncomplete = new Set(failed);

@@ -1,5 +1,5 @@
 import { ConflictError, isMachineRole, knowsFeature } from '@muster/core';
-import type { Clock, Identity, JoinToken, UnitRegistry } from '@muster/core';
+import type { Clock, ClusterSnapshot, Identity, JoinToken, UnitRegistry } from '@muster/core';
 import { RestoreHeldError } from '@muster/core/recovery';
 import type { IssuedCertificates, JoinRequest } from '@muster/protocol';
 import { joinRequest } from '@muster/protocol/schemas/access-schemas';
@@ -52,7 +52,9 @@ export async function handleJoin(
     addAuditFields(exchange.req, { token: shortTokenId(token.hash) });
     const name = validateJoinRequest(token, request, clock.now());
     if (token.role === 'server') await assertSupportsHold(request, units);
-    if (isMachineRole(token.role)) await assertKeepsProtection(request, token, units);
+    const snapshot = isMachineRole(token.role) ? (await units.cluster()).snapshot() : null;
+    if (snapshot !== null) assertKeepsProtection(request, token, snapshot);
+    const isFirewallChosen = snapshot?.firewall?.isOn !== undefined;
     const publicKey = await readSigningRequest(request.request);
     const { machine } = request;
     const origin = { by: `${machine?.hostname ?? name}@${from}`, at: clock.now() };
@@ -76,7 +78,10 @@ export async function handleJoin(
     // People may log in at a server whose clock is ahead of theirs.
     const validAt = Math.max(request.time - maxClockSkewMs, origin.at - certificateLifeMs);
     const credentials = await credentialsOf(exchange, access, { holder, publicKey, validAt });
-    return { ...credentials, ...(details === undefined ? {} : { details }) };
+    return {
+      ...credentials,
+      ...(details === undefined ? {} : { details: { ...details, isFirewallChosen } }),
+    };
   });
 }
 
@@ -119,24 +124,27 @@ async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry)
   });
 }
 
-/** Refuses an older musterd that would open routes as a proxy, or a project as the leader. */
-async function assertKeepsProtection(
+/** Refuses a machine that would leave ports or routes open, or open a project as the leader. */
+function assertKeepsProtection(
   { details }: JoinRequest,
   { role }: JoinToken,
-  units: UnitRegistry,
-): Promise<void> {
+  snapshot: ClusterSnapshot,
+): void {
   const sent = details?.['recordVersion'];
   const musterd = { recordVersion: typeof sent === 'number' ? sent : 0 };
-  const ignoresRules = !knowsFeature(musterd, 'routeSettings');
-  const ignoresIsolation = role === 'server' && !knowsFeature(musterd, 'isolation');
-  if (!ignoresRules && !ignoresIsolation) return;
-  const snapshot = (await units.cluster()).snapshot();
   const refuse = (feature: string): never => {
     const message = `this machine's muster is too old, and would ignore the cluster's ${feature}: install the version of the servers, and join again`;
     throw new HttpError(409, 'older-version', message);
   };
-  if (ignoresRules && hasAccessRules(snapshot)) refuse('RouteAuth= and RouteAllow=');
-  if (ignoresIsolation && hasIsolatedProject(snapshot)) refuse('limits with --connect');
+  if (!knowsFeature(musterd, 'routeSettings') && hasAccessRules(snapshot))
+    refuse('RouteAuth= and RouteAllow=');
+  if (role === 'server' && !knowsFeature(musterd, 'isolation') && hasIsolatedProject(snapshot))
+    refuse('limits with --connect');
+  if (snapshot.firewall?.isOn !== true) return;
+  if (!knowsFeature(musterd, 'firewall')) refuse('firewall');
+  const problem = details?.['firewallProblem'];
+  if (typeof problem === 'string')
+    throw new ConflictError(`this machine cannot enforce the cluster's firewall: ${problem}`);
 }
 
 async function readRequest(exchange: HttpExchange): Promise<JoinRequest> {

@@ -37,6 +37,7 @@ function newerOptions(files: readonly NewFile[]): ReadonlyMap<VersionedFeature, 
     if (setting !== undefined) phrases.set('routeSettings', `${name} has ${setting}=`);
     if (!phrases.has('blueGreen') && facts.isBlueGreen)
       phrases.set('blueGreen', `${name} has Strategy=blue-green`);
+    if (text?.includes('\nPublicPorts=')) phrases.set('firewall', `${name} has PublicPorts=`);
     const option = phrases.has('checks') ? undefined : facts.checksOption;
     if (option !== undefined) phrases.set('checks', `${name} has ${option}=`);
   }

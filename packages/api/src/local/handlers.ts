@@ -24,6 +24,7 @@ export interface LocalEtcdStatusApi {
 /** @param local - absent if the cluster was set up by hand */
 export function localEtcdStatusHandlers(
   local?: LocalEtcdStatusApi,
+  onServerCall?: (address: string) => void,
 ): HandlersOf<typeof localEtcdStatusOperations> {
   const store = (): LocalEtcdStatusApi => {
     if (local !== undefined) return local;
@@ -32,10 +33,11 @@ export function localEtcdStatusHandlers(
   };
   return {
     '/v1/local/store': {
-      GET: async ({ res, caller: { certificate } }) => {
+      GET: async ({ req: { socket }, res, caller: { certificate } }) => {
         const report = await store().report();
         // A revoked server still gets the notice. Unaware of the restore, it would lead again.
         const isRevoked = certificate !== null && store().isRevoked(certificate);
+        if (!isRevoked && socket.remoteAddress !== undefined) onServerCall?.(socket.remoteAddress);
         sendJson(res, 200, isRevoked ? { ...nothing, notice: report.notice } : report);
       },
       PUT: async (exchange) => {

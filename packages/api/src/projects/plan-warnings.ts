@@ -4,6 +4,7 @@ import { bundleDigestsBySource } from '@muster/core/files';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
 import { unitsByCredential } from '../credentials/credential-uses.ts';
 import { machinesWithBundle } from '../files/holders.ts';
+import { openPortWarner } from '../firewall/render-firewall.ts';
 import { lostRouteWarnings, routeWarnings } from '../routes/route-warnings.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import { destroyedDataWarning, stickyRemovedWarnings } from '../units/sticky-files.ts';
@@ -55,6 +56,7 @@ export function planWarningFinder(
     draft.limits === null
       ? []
       : confinementWarnings(given.get(unit) ?? given.get(templateOrName(unit)));
+  const ofPorts = openPortWarner(snapshot);
   const ofDestroy = draft.request.destroy === true ? destroyedProjectWarner(draft) : () => [];
   return (change) => [
     ...ofData(change),
@@ -65,6 +67,7 @@ export function planWarningFinder(
     ...ofPlace(change),
     ...ofFiles(change),
     ...ofLimits(change.unit),
+    ...ofPorts(change.unit, wanted.files.get(hashes.get(change.unit) ?? '')),
     ...[wanted.assetWarnings.get(templateOrName(change.unit)) ?? []].flat(),
     ...[ofRoutes.get(change.unit) ?? []].flat(),
     ...(ofLostRoutes.get(change.unit) ?? []),

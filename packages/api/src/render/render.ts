@@ -237,6 +237,7 @@ export function renderMachines(snapshot: ClusterSnapshot): MachineBody[] {
       capacity: machine.capacity,
       promised: promised.get(machine.id) ?? { cpus: 0, memoryBytes: 0, diskBytes: 0, tasks: 0 },
       version: machine.version,
+      ...(machine.architecture === undefined ? {} : { architecture: machine.architecture }),
       ...(machine.podman === undefined ? {} : { podman: machine.podman }),
       ...(machine.haproxy === undefined ? {} : { haproxy: machine.haproxy }),
       bootId: machine.bootId,

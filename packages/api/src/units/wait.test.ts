@@ -92,6 +92,7 @@ class View {
       timers: new Map(),
       acme: null,
       notify: null,
+      firewall: null,
       notified: null,
       serverTurn: null,
       bundleReplicas: null,

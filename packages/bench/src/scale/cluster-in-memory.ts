@@ -138,6 +138,7 @@ export class ClusterInMemory {
       timers: new Map(),
       acme: null,
       notify: null,
+      firewall: null,
       notified: null,
       serverTurn: null,
       bundleReplicas: null,

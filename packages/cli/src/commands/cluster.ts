@@ -1,10 +1,14 @@
 import type { Command } from 'commander';
+import { nullOnErrorCode } from '@muster/client';
 import type { SchedulerPolicyBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
+import { yesOption } from '../output/confirm.ts';
+import type { ConfirmOptions } from '../output/confirm.ts';
 import { textFormatOption, printData } from '../output/print-data.ts';
 import type { OutputOptions } from '../output/print-data.ts';
+import { firewallLines, readFirewallSetting, setFirewall } from '../servers/firewall.ts';
 
 const etcdRestartNote =
   'Servers whose settings change restart their etcd, one at a time. Within 20 s, "musterctl servers -o wide" shows which are due. With fewer than three servers a restart pauses etcd, so it waits for "musterctl servers maintain" if a unit has OnPartition=stop.';
@@ -19,15 +23,25 @@ export function addClusterCommand(program: Command, context: CommandContext): vo
     .addOption(textFormatOption())
     .action(async ({ output }: OutputOptions) => {
       const { policy } = await context.connect().cluster();
-      await printPolicy(context, output, policy);
+      const firewall = await context.connect().firewall().catch(nullOnErrorCode('no-such-path'));
+      await printPolicy(context, output, { ...policy, ...(firewall && { firewall }) });
+      if (firewall !== null && firewall.origin !== null && output === 'text')
+        context.terminal.print(firewallLines(firewall).join('\n'));
       assertFreshResponse(context);
     });
   cluster
     .command('set')
     .description('change a setting; running units stay where they are')
-    .argument('<key=value>', 'placement=spread|pack, rebalance=manual|auto or etcd=default|large')
+    .argument(
+      '<key=value>',
+      'placement=spread|pack, rebalance=manual|auto, etcd=default|large, firewall=on|off or firewall-allow=NETWORK,…',
+    )
+    .addOption(yesOption())
     .addOption(textFormatOption())
-    .action(async (pair: string, { output }: OutputOptions) => {
+    .action(async (pair: string, options: OutputOptions & ConfirmOptions) => {
+      const { output } = options;
+      const firewall = readFirewallSetting(pair);
+      if (firewall !== null) return setFirewall(context, firewall, options);
       const setting = readSetting(pair);
       await printPolicy(context, output, await context.connect().setPolicy(setting));
       if (setting.etcd !== undefined && output === 'text') context.terminal.print(etcdRestartNote);
@@ -61,5 +75,7 @@ const settings = new Map<string, Setting>([
 function readSetting(pair: string): Setting {
   const setting = settings.get(pair);
   if (setting !== undefined) return setting;
-  throw new UsageError(`"${pair}" is none of ${[...settings.keys()].join(', ')}`);
+  throw new UsageError(
+    `"${pair}" is none of ${[...settings.keys()].join(', ')}, firewall=on, firewall=off, firewall-allow=NETWORK`,
+  );
 }

@@ -402,6 +402,7 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['CheckIntervalSec CheckTimeoutSec CheckStartSec CheckRestartSec', any],
     ['MachineOf Conflicts AvoidUnits SpreadUnits', patterns],
     ['Ports', ports],
+    ['PublicPorts', any],
     ['Check', check],
     ['Route', route],
     ['RouteRedirectFrom', redirectedHosts],

@@ -6,6 +6,7 @@ import type { BundleRegistry } from './bundle-registry.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, RescheduleHistory } from '../model/assignment.ts';
 import type { RollingUpdate, ChangeWrite } from '../model/rolling-update.ts';
+import type { FirewallSettings } from '../model/firewall.ts';
 import type { StickyPinFields } from '../model/pin.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
@@ -83,6 +84,10 @@ export interface StickyPinWrite {
 /** Writes the settings of the whole cluster. `expect` is the expected mod revision, or 0. */
 export interface PolicyRegistry {
   write(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
+  writeFirewall(
+    settings: Omit<FirewallSettings, 'modRevision'>,
+    expect: Revision,
+  ): Promise<UnitWriteResult>;
   /** Writes the rebalance record, or removes it if `rebalance` is null. */
   writeRebalance(
     rebalance: Omit<Rebalance, 'modRevision'> | null,

@@ -31,6 +31,7 @@ const firstVersions = {
   atomic: 16,
   forgetRuns: 16,
   packages: 17,
+  firewall: 18,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -46,8 +46,9 @@ export interface Capacity {
  * - 15: route settings in addresses, `connect` in `limits/<project>`, and `etcd` in `policy`
  * - 16: `isAtomic` in `revision/<project>/<n>`, and `notUndone` in `project/<name>`
  * - 17: `packages/<group>`, and `packages` in a machine's `system`
+ * - 18: `firewall`
  */
-export const recordVersion = 17;
+export const recordVersion = 18;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so
@@ -84,6 +85,12 @@ export interface Machine {
   readonly lacksPortFilter?: true | undefined;
   /** Why the machine cannot enforce the `connect` of projects. Absent if it can. */
   readonly isolationProblem?: string | undefined;
+  /** The addresses from which it may connect to others. Absent if its musterd has no firewall. */
+  readonly addresses?: readonly string[] | undefined;
+  /** The machine has loaded the rules of `cluster set firewall=on`. */
+  readonly hasFirewall?: true | undefined;
+  /** Why the machine cannot load or remove these rules. Absent if it can. */
+  readonly firewallProblem?: string | undefined;
   /** The reason why musterd cannot update the hosts file. Absent if it can. */
   readonly hostsProblem?: string | undefined;
   /** Why musterd cannot write to its state or runtime directory. Absent if it can. */

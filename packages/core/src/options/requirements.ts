@@ -33,6 +33,7 @@ import {
 } from './option-values.ts';
 import { malformedPatternWarnings, preferenceOptionNames, readPreferences } from './preferences.ts';
 import type { Preferences } from './preferences.ts';
+import { publicPortProblems } from './public-ports.ts';
 import { readDrainAndRollback, drainAndRollbackOptions } from './replacement.ts';
 import type { DrainAndRollbackPolicy } from './replacement.ts';
 import { readReschedule, rescheduleOptionNames } from './reschedule.ts';
@@ -148,6 +149,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   const strategy = readStrategy(valueOf('Strategy'), traits);
   const newer = [reserving, availability, sticky, once, routed, checking, replacing, strategy];
   const disregarded = newer.flatMap(({ problems }) => problems);
+  if (given.has('PublicPorts')) disregarded.push(...publicPortProblems(file, name));
   const requirements: Requirements = {
     machineId,
     metadata: metadata.metadata,
@@ -230,6 +232,7 @@ const fleetOptions = [
   'Strategy',
   ...preferenceOptionNames,
   ...resourceOptionNames,
+  'PublicPorts',
   ...routingOptionNames,
 ] as const;
 

@@ -1,4 +1,5 @@
 import type { PendingUnit, PendingUnitCode } from '../interfaces/explainer.ts';
+import type { Machine } from '../model/machine.ts';
 import { rebootLoopRemedy } from '../model/maintenance.ts';
 import type { RebootTask } from '../model/maintenance.ts';
 import { groupBy } from '../runtime/group-by.ts';
@@ -44,6 +45,24 @@ export const findUnwritableDisks: ProblemFinder = ({ snapshot }) =>
       why: `${diskProblem}\nIt gets new units only if no other machine can take them.`,
       remedy: 'Make room there, or repair the file system. Its units can still be stopped.',
       machines: [id],
+    };
+  });
+
+/** Returns why a machine cannot follow `cluster set firewall=`, or null if nothing is known. */
+export function whyFirewallIsOpen({ addresses, firewallProblem }: Machine): string | null {
+  const unable = 'its musterd is too old, or has not been set up by init or join';
+  return addresses === undefined ? unable : (firewallProblem ?? null);
+}
+
+export const findFailingFirewalls: ProblemFinder = ({ snapshot: { machines, firewall } }) =>
+  [...(firewall === null ? [] : machines.values())].flatMap((machine) => {
+    const why = firewall?.isOn === true ? whyFirewallIsOpen(machine) : machine.firewallProblem;
+    if (why == null) return [];
+    return {
+      subject: machine.id,
+      title: `The firewall of ${machine.id} does not work`,
+      why: `${why}\nIts units may be open to anyone, or closed to new machines.`,
+      machines: [machine.id],
     };
   });
 

@@ -11,6 +11,7 @@ import { findLostBundles, findUnderReplicatedBundles } from './file-problems.ts'
 import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 import {
   findAbsentMachines,
+  findFailingFirewalls,
   findSkewedClocks,
   findHaltedOsUpdates,
   findUnwritableDisks,
@@ -121,6 +122,7 @@ const finders = {
   'machine-stray': findUnrestoredMachines,
   'machine-absent': findAbsentMachines,
   'disk-unwritable': findUnwritableDisks,
+  'firewall-failing': findFailingFirewalls,
   'clock-skew': findSkewedClocks,
   'files-lost': findLostBundles,
   'files-few-copies': findUnderReplicatedBundles,

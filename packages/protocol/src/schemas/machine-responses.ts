@@ -62,6 +62,7 @@ export const machineResponse = Type.Object(
       { description: 'What the units on this machine have reserved.' },
     ),
     version: Type.String({ description: 'Version of its musterd.' }),
+    architecture: optionalString('Its processor as systemd names it, such as `x86-64`.'),
     haproxy: optionalString('Version of its HAProxy, if it has one.'),
     podman: optionalString('Version of its podman, if that has Quadlet.'),
     bootId: Type.String({ description: 'Changes with each boot.' }),

@@ -5,6 +5,7 @@ import { parseRollingUpdate } from './rolling-update-codec.ts';
 import { parseAudit } from './audit-codec.ts';
 import * as codec from './codec.ts';
 import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
+import { parseFirewall } from './firewall-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseLeader } from './leader-codec.ts';
@@ -40,6 +41,7 @@ export const recordKinds = {
   audit: singletonRecordKind('audit', parseAudit, { hasEvents }),
   brake: singletonRecordKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
   policy: singletonRecordKind('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
+  firewall: singletonRecordKind('firewall', parseFirewall, { field: 'firewall' }),
   rebalance: singletonRecordKind('rebalance', parseRebalance, { field: 'rebalance', hasEvents }),
   moves: singletonRecordKind('moves', parseRequestedMoves, { field: 'moves' }),
   lastClaim: singletonRecordKind('last-claim', asText, {}),

@@ -20,6 +20,7 @@ import { encodeRuns } from './run-codec.ts';
 import { encodeUnitState } from './state-codec.ts';
 import { encodeTimer } from './timer-codec.ts';
 import { encodeBundleReplicas, encodeBundle } from './bundle-codec.ts';
+import { encodeFirewall } from './firewall-codec.ts';
 import { encodePackageUpdates } from './package-codec.ts';
 import { encodeUpdateGroup } from './update-codec.ts';
 import type { Delete, Put } from '../store/store.ts';
@@ -82,6 +83,7 @@ const encoders: {
   tree: encodeBundle,
   copy: () => '{}',
   route: encodeRouteHost,
+  firewall: encodeFirewall,
   acme: encodeAcmeAccount,
   notify: encodeNotify,
   notified: encodeNotified,

@@ -100,6 +100,7 @@ export class PlacedCluster {
       history: units.history,
       projects: units.projects,
       policy: {
+        writeFirewall: (settings, expect) => units.policy.writeFirewall(settings, expect),
         write: async (policy, expect) => {
           await this.beforeWrite();
           return units.policy.write(policy, expect);

@@ -2,6 +2,7 @@ import { Listeners, StoreUnavailableError } from '@muster/core';
 import type {
   Address,
   Credential,
+  FirewallSettings,
   Machine,
   PackageUpdates,
   ParseResult,
@@ -14,6 +15,7 @@ import type { BundleReplicas, Bundle } from '@muster/core/files';
 import type { AcmeAccount, RouteHost } from '@muster/core/routes';
 import { parseMachine } from '../records/codec.ts';
 import { parseAddress, parseCredential, parsePin } from '../records/discovery-codec.ts';
+import { parseFirewall } from '../records/firewall-codec.ts';
 import { parsePackageUpdates } from '../records/package-codec.ts';
 import { parseLimits } from '../records/project-codec.ts';
 import { parseAcmeAccount, parseRouteHost } from '../records/route-codec.ts';
@@ -31,10 +33,10 @@ import type { InformerOptions, WatchContext } from './informer.ts';
 const checkDelayMsPerAddress = 10;
 
 /**
- * Watches all addresses, credentials, pins, bundles, their replicas and package updates for one
- * machine. It is separate from the agent's watch, so that changes on other machines do not wake the agent. The
+ * Watches the records that every machine needs, such as addresses, credentials and bundles. It is
+ * separate from the agent's watch, so that changes on other machines do not wake the agent. The
  * hosts of routes have a watch of their own, which only ingress machines open. So have the limits
- * of projects and the machines, for network isolation.
+ * of projects and the machines, for network isolation and the firewall.
  */
 export class SharedRecordsView {
   readonly #addresses = new RecordSet<Address>();
@@ -47,6 +49,8 @@ export class SharedRecordsView {
   readonly #limits = new RecordSet<StoredLimits>();
   readonly #machines = new RecordSet<Machine>();
   readonly #packageUpdates = new RecordSet<PackageUpdates>();
+  readonly #firewall = new RecordSet<FirewallSettings>();
+  readonly firewall: WatchedRecords<FirewallSettings>;
   readonly packageUpdates: WatchedRecords<PackageUpdates>;
   readonly limits: WatchedRecords<StoredLimits>;
   readonly machines: WatchedRecords<Machine>;
@@ -82,6 +86,7 @@ export class SharedRecordsView {
     this.bundleReplicas = common.add(this.#bundleReplicas, singleKeyRange(keys.keepers));
     this.bundles = common.add(this.#bundles, keys.range('tree'));
     this.packageUpdates = common.add(this.#packageUpdates, keys.range('packages'));
+    this.firewall = common.add(this.#firewall, singleKeyRange(keys.firewall));
     this.routes = entry.add(this.#routes, keys.range('route'));
     this.acme = entry.add(this.#acme, singleKeyRange(keys.acme));
   }
@@ -109,6 +114,8 @@ export class SharedRecordsView {
       problem = this.#routes.put(path.host, stored && parseRouteHost(path.host, stored));
     } else if (path.type === 'acme') {
       problem = this.#acme.put('acme', stored && parseAcmeAccount(stored));
+    } else if (path.type === 'firewall') {
+      problem = this.#firewall.put('firewall', stored && parseFirewall(stored));
     } else if (path.type === 'limits') {
       problem = this.#limits.put(path.project, stored && parseLimits(path.project, stored));
     } else if (path.type === 'packages') {

@@ -49,6 +49,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     timers: new Map(),
     acme: null,
     notify: null,
+    firewall: null,
     notified: null,
     serverTurn: null,
     bundleReplicas: null,

@@ -272,6 +272,7 @@ export class PlannedCluster {
       timers: new Map(),
       acme: null,
       notify: null,
+      firewall: null,
       notified: null,
       serverTurn: this.serverTurn,
       bundleReplicas: null,

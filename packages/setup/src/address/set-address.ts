@@ -21,6 +21,7 @@ import {
   steppedDownMessage,
   createRestoreNotice,
   fetchEtcdReport,
+  fetchEtcdReports,
   lastKnownAddresses,
   MachineAddressFile,
   maxConcurrentCalls,
@@ -179,7 +180,7 @@ async function assertMajority(setup: Setup, move: Move): Promise<void> {
 }
 
 /** Restarts etcd at the new address and updates its member. Rolls back if it finds no quorum. */
-async function moveEtcd(setup: Setup, { to, connection }: Move): Promise<void> {
+async function moveEtcd(setup: Setup, { membership, from, to, connection }: Move): Promise<void> {
   const { config, facts, step } = setup;
   const etcd = new LocalEtcd(config.state);
   const restartAt = async (address: string): Promise<void> => {
@@ -188,6 +189,10 @@ async function moveEtcd(setup: Setup, { to, connection }: Move): Promise<void> {
   };
   const before = await etcd.address();
   step('starting etcd at the new address');
+  // This call makes the other servers open their firewalls to the new address.
+  const addresses = membership.servers.filter((each) => each !== from);
+  const tls = await readApiTls(tlsPaths(config.state, 'api'));
+  await fetchEtcdReports({ addresses, tls, limitMs: 2000 });
   if (before !== null) await restartAt(to);
   try {
     const hint = `see journalctl -u muster-etcd, and let the servers reach each other on port ${ports.peers}; ${withoutMajority}`;

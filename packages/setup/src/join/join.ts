@@ -18,6 +18,7 @@ import {
   writeMembership,
 } from '@muster/host';
 import type { Membership } from '@muster/host';
+import { openFirewallHost } from '@muster/provision';
 import {
   checkCertificateExpiry,
   findEtcdMember,
@@ -31,6 +32,7 @@ import {
   checkPortIsFree,
   configuredAddress,
   parseExternalEtcd,
+  warnOfPublicAddress,
 } from '../setup/checks.ts';
 import { connectToEtcd } from '../setup/connection.ts';
 import {
@@ -187,6 +189,7 @@ async function enrol(setup: Setup, request: TokenRequest, change?: KeyChange): P
   const own = {
     boundTo: await clusterIdOfLocalUnits(setup),
     serverProblem: await checkCanRunEtcd(setup, address),
+    firewallProblem: await openFirewallHost(config).probe(),
     recordVersion,
     actedOn: former === null ? 0 : await lastRevisionIfRestored(state),
   };
@@ -202,6 +205,7 @@ async function enrol(setup: Setup, request: TokenRequest, change?: KeyChange): P
   if (!isMachineRole(role) || !isEtcdLocation(details)) {
     throw new SetupError('the server has not said where etcd is; install the same version on both');
   }
+  if (details['isFirewallChosen'] === false) warnOfPublicAddress(setup);
   step('saving the certificates');
   await (change?.install(credentials) ?? saveCertificates(state, credentials));
   const membership: Membership = {

@@ -1,7 +1,7 @@
 import { createServer, isIP, SocketAddress } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError, isPublicAddress, publicAddressWarning } from '@muster/core';
 import type { InitRequest } from '@muster/core';
 import {
   etcdEndpointFormat,
@@ -12,6 +12,7 @@ import {
   readMachineAddress,
 } from '@muster/host';
 import type { EtcdConnectionConfig } from '@muster/host';
+import { readOwnAddresses } from '@muster/provision';
 import {
   etcdService,
   installedEtcdVersion,
@@ -62,6 +63,12 @@ function ownAddresses(withLoopback: boolean): string[] {
     .flatMap((addresses) => addresses ?? [])
     .filter(({ internal, scopeid }) => (withLoopback || !internal) && !scopeid)
     .map(({ address }) => address);
+}
+
+/** Call it if nobody has turned the cluster's firewall on or off. */
+export function warnOfPublicAddress({ facts, note }: Setup): void {
+  const address = readOwnAddresses().find(isPublicAddress);
+  if (address !== undefined) note(`warning: ${publicAddressWarning(facts.hostname, address)}`);
 }
 
 /** Returns why this machine cannot listen on the service's port, or null if it can. */

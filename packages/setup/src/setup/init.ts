@@ -19,6 +19,7 @@ import {
   configuredAddress,
   defaultAddress,
   parseExternalEtcd,
+  warnOfPublicAddress,
 } from './checks.ts';
 import { connectToEtcd } from './connection.ts';
 import type { EtcdConnection } from './connection.ts';
@@ -171,7 +172,8 @@ async function invite(setup: Setup, membership: Membership): Promise<void> {
   const { facts, say, step } = setup;
   const { address, etcd } = membership;
   step('creating the tokens');
-  const { access } = (await connectToEtcd(setup, membership)).registry;
+  const { access, units } = (await connectToEtcd(setup, membership)).registry;
+  if ((await units.cluster()).snapshot().firewall?.isOn === undefined) warnOfPublicAddress(setup);
   const wanted = { name: null, origin: originOf(setup) };
   const server = await createToken(access, { ...wanted, role: 'server' });
   const worker = etcd === null ? await createToken(access, { ...wanted, role: 'worker' }) : null;

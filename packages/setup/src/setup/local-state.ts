@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { processActivityOf, isDown } from '@muster/core';
 import { EtcdIdentityFile } from '@muster/host';
 import { LocalHaproxy } from '@muster/ingress';
-import { openCredentialFiles, openIsolationFirewall } from '@muster/provision';
+import { openCredentialFiles, openFirewallHost, openIsolationFirewall } from '@muster/provision';
 import { FileCheckpointStore, openSystemd, removeAllExecs } from '@muster/systemd';
 import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
@@ -18,6 +18,7 @@ const clusterFiles = [
   'images.json',
   'up.json',
   'isolation.json',
+  'firewall.json',
   'lease.json',
   'known-store.json',
   'notice.json',
@@ -52,6 +53,7 @@ export async function removeOtherClusterState(
   if (known?.clusterId === clusterId) return;
   await openCredentialFiles(setup.config, process.env)?.removeAll();
   await new LocalHaproxy(setup).removeAll();
+  await openFirewallHost(setup.config).remove();
   await removeStateFiles(setup, ...clusterFiles);
 }
 

@@ -1,0 +1,57 @@
+import {
+  firewallPortsOf,
+  groupBy,
+  isPublicAddress,
+  publicAddressWarning,
+  templateOrName,
+  whyFirewallIsOpen,
+} from '@muster/core';
+import type { ClusterSnapshot, PortClaim } from '@muster/core';
+import type { FirewallBody } from '@muster/protocol';
+
+export function renderFirewall(snapshot: ClusterSnapshot): FirewallBody {
+  const { revision, firewall, units, files, machines } = snapshot;
+  const placeable = [...units.values()].filter(({ name }) => !name.includes('@.'));
+  const families = [...groupBy(placeable, ({ name }) => templateOrName(name))];
+  const rows = families.map(([unit, members]) => {
+    const all = members.map(({ name, hash }) => firewallPortsOf(name, files.get(hash)));
+    const closed = all.flatMap((each) => [each.hasAutoPort ? 'auto' : [], each.closed.map(word)]);
+    const open = all.flatMap((each) => [...each.open.map(word), ...each.unknown]);
+    return { unit, closed: [...new Set(closed.flat())], open: [...new Set(open)] };
+  });
+  return {
+    revision,
+    isOn: firewall?.isOn ?? null,
+    allow: firewall?.allow ?? [],
+    origin: firewall?.origin ?? null,
+    units: rows
+      .filter(({ closed, open }) => closed.length + open.length > 0)
+      .sort((a, b) => (a.unit < b.unit ? -1 : 1)),
+    machines: [...machines.values()].map((machine) => ({
+      id: machine.id,
+      hostname: machine.hostname,
+      hasFirewall: machine.hasFirewall === true,
+      problem: whyFirewallIsOpen(machine),
+    })),
+  };
+}
+
+function word({ port, protocol }: PortClaim): string {
+  return protocol === 'tcp' ? `${port}` : `${port}/${protocol}`;
+}
+
+/** Returns a function that warns of a unit's ports that outsiders reach, although nobody chose so. */
+export function openPortWarner({ firewall, machines }: ClusterSnapshot) {
+  const [exposed] = [...(firewall?.isOn === undefined ? machines.values() : [])].flatMap(
+    ({ hostname, addresses = [] }) =>
+      addresses.filter(isPublicAddress).map((address) => publicAddressWarning(hostname, address)),
+  );
+  return (unit: string, text: string | undefined): string[] => {
+    if (exposed === undefined && firewall?.isOn !== true) return [];
+    const { closed, hasAutoPort, unknown } = firewallPortsOf(unit, text);
+    if (exposed !== undefined) return closed.length > 0 || hasAutoPort ? [exposed] : [];
+    return unknown.map(
+      (line) => `the firewall leaves ${line} open: name the machine's port, as in 8080:80`,
+    );
+  };
+}

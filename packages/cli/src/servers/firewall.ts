@@ -1,0 +1,78 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { isIpNetwork } from '@muster/core/routes';
+import type { FirewallBody, FirewallPatch } from '@muster/protocol';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
+import { throwUpgradeHint } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { confirm } from '../output/confirm.ts';
+import type { ConfirmOptions } from '../output/confirm.ts';
+import { escapeControls } from '../output/plain-text.ts';
+import { printData } from '../output/print-data.ts';
+import type { OutputOptions } from '../output/print-data.ts';
+import { formatTable } from '../output/table.ts';
+
+/** A machine that has failed tries again within 15 s. */
+const waitMs = 20_000;
+
+/** Returns null if the argument of `cluster set` is not about the firewall. @throws {UsageError} */
+export function readFirewallSetting(pair: string): FirewallPatch | null {
+  if (pair === 'firewall=on' || pair === 'firewall=off') return { isOn: pair === 'firewall=on' };
+  const list = /^firewall-allow=(.*)$/s.exec(pair)?.[1];
+  if (list === undefined) return null;
+  const allow = [...new Set(list.split(/[\s,]+/))].filter((word) => word !== '');
+  const wrong = allow.find((word) => !isIpNetwork(word));
+  if (wrong === undefined) return { allow };
+  throw new UsageError(
+    `${JSON.stringify(wrong)} is no IP address or network: write it like firewall-allow=192.0.2.0/24,2001:db8::1`,
+  );
+}
+
+/** Changes the firewall, and waits for the machines. @throws {CommandFailedError} if one fails */
+export async function setFirewall(
+  { connect, terminal }: CommandContext,
+  patch: FirewallPatch,
+  options: OutputOptions & ConfirmOptions,
+): Promise<void> {
+  const client = connect();
+  const before = await client.firewall().catch(throwUpgradeHint);
+  if (patch.isOn === true && before.isOn !== true && before.units.some(({ closed }) => closed[0])) {
+    terminal.printError(portTable(before, 'WILL CLOSE').join('\n'));
+    await confirm(terminal, options, "Close these ports to all but the cluster's machines?");
+  }
+  let firewall = await client.setFirewall(patch);
+  const { isOn } = firewall;
+  const late = () => firewall.machines.filter(({ hasFirewall }) => hasFirewall !== (isOn ?? false));
+  for (const began = performance.now(); late().length > 0 && performance.now() - began < waitMs;) {
+    terminal.progress(
+      `Waiting for ${late()
+        .map(({ hostname }) => hostname)
+        .join(', ')}`,
+    );
+    await sleep(200);
+    firewall = await client.firewall();
+  }
+  if (options.output === 'text') terminal.print(settingLine(firewall));
+  else await printData(terminal, options.output, firewall);
+  for (const { hostname, problem } of late())
+    terminal.printError(escapeControls(`${hostname}: ${problem ?? 'its musterd does not react'}`));
+  if (late().length > 0)
+    throw new CommandFailedError('the setting is stored, but these machines have not applied it');
+}
+
+export function firewallLines(firewall: FirewallBody): string[] {
+  const hasPorts = firewall.isOn === true && firewall.units.length > 0;
+  return [settingLine(firewall), ...(hasPorts ? portTable(firewall, 'CLOSED') : [])];
+}
+
+function settingLine({ isOn, allow, origin }: FirewallBody): string {
+  const networks = allow.length === 0 ? '' : ` firewall-allow=${allow.join(',')}`;
+  return escapeControls(`firewall=${isOn ? 'on' : 'off'}${networks} (set by ${origin?.by})`);
+}
+
+function portTable({ units }: FirewallBody, heading: string): string[] {
+  const rows = units.map(({ unit, closed, open }) =>
+    [unit, closed.join(' ') || '-', open.join(' ') || '-'].map(escapeControls),
+  );
+  const note = "PublicPorts= in a unit keeps a port open. ssh's port always stays open.";
+  return [...formatTable(['UNIT', heading, 'OPEN'], rows, false), note];
+}

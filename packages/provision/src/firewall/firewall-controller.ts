@@ -1,0 +1,211 @@
+import { isDeepStrictEqual } from 'node:util';
+import { messageOf, Mutex, portsConflict, ReconcileLoop, snapshotOrNull } from '@muster/core';
+import type { ClockAndLog, Machine } from '@muster/core';
+import { ports as musterPorts } from '@muster/host';
+import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
+import type { Registry } from '@muster/registry';
+import { openFirewallHost, readOwnAddresses } from './firewall-host.ts';
+import type { FirewallHost } from './firewall-host.ts';
+import { FirewallPolicySource } from './policy-source.ts';
+import type { FirewallPolicy, FirewallSourceOptions } from './policy-source.ts';
+import { firewallScripts } from './rules.ts';
+import type { Port } from './rules.ts';
+
+interface FirewallOptions extends FirewallSourceOptions, ClockAndLog {
+  readonly host: FirewallHost;
+  readonly ownAddresses: () => readonly string[];
+  /** Whether this machine runs a member of muster's etcd. */
+  readonly hasEtcd: boolean;
+  readonly isStoreReachable: () => boolean;
+}
+
+type Report = Pick<Machine, 'addresses' | 'hasFirewall' | 'firewallProblem'>;
+
+const resyncMs = { on: 15_000, off: 60_000 };
+/** Units wait this long for the first read of the setting, and for a retry after a failure. */
+const patienceMs = 10_000;
+/** A port stays closed for this long after its unit has dropped it, since the old process may run. */
+const formerPortMs = 120_000;
+/** This leaves a server that has moved the time to record its new address in etcd. */
+const admittedMs = 600_000;
+
+const tcpPort = (port: number): Port => ({ protocol: 'tcp', port, address: null });
+
+/**
+ * Closes the ports of this machine's units, and etcd's peer port, to all but the cluster's machines.
+ * The rules stay when musterd stops. If they cannot be loaded, units run anyway, and the machine
+ * reports a problem.
+ */
+export class FirewallController {
+  readonly #options: FirewallOptions;
+  readonly #source: FirewallPolicySource;
+  readonly #loop: ReconcileLoop;
+  readonly #passes = new Mutex();
+  /** These map a port, and the address of a server that has called, to when it was last seen. */
+  readonly #declared = new Map<string, { unit: string; port: Port; at: number }>();
+  readonly #admitted = new Map<string, number>();
+  #sshPorts: readonly number[] = [];
+  #updateMachine: MachineRecordUpdater = () => undefined;
+  #reported: Report = {};
+  /** The script that is in force, '' if there are no rules, or null if that is unknown. */
+  #loaded: string | null = null;
+  #failedAt = -Infinity;
+  #waitsUntil: number | undefined;
+
+  constructor(options: FirewallOptions) {
+    this.#options = options;
+    this.#source = new FirewallPolicySource(options, () => this.changed());
+    this.#loop = new ReconcileLoop({
+      clock: options.clock,
+      pass: async () => {
+        this.#report({ addresses: options.ownAddresses() });
+        await this.#passes.run(() => this.#enforce({ verifies: true }));
+      },
+      resyncMs: resyncMs.off,
+      restMs: (passMs) => 2 * passMs,
+      onFailure: (err) => options.log.warn({ err }, 'cannot read the addresses of this machine'),
+    });
+  }
+
+  changed(): void {
+    this.#loop.kick();
+  }
+
+  /** Never rejects. */
+  run(updateMachine: MachineRecordUpdater, signal: AbortSignal): Promise<void> {
+    this.#updateMachine = updateMachine;
+    return this.#loop.run(signal);
+  }
+
+  /** Lets in a server that has shown its certificate. Without it, etcd may lack a majority. */
+  admit(address: string): void {
+    const plain = address.replace(/^::ffff:(?=\d+\.)/, '');
+    const isNew = !this.#admitted.has(plain);
+    this.#admitted.set(plain, this.#options.clock.monotonic());
+    if (isNew) this.changed();
+  }
+
+  /** Closes the ports of the unit files on disk, before their units start. Never rejects. */
+  async closePorts(): Promise<void> {
+    const { clock, isStoreReachable } = this.#options;
+    // An attempt may take long to fail, so the units do not each repeat it.
+    if (clock.monotonic() - this.#failedAt < patienceMs) return;
+    while (!(await this.#passes.run(() => this.#enforce({ verifies: false })))) {
+      this.#waitsUntil ??= clock.monotonic() + patienceMs;
+      if (!isStoreReachable()) return;
+      if (clock.monotonic() > this.#waitsUntil)
+        return this.#report({
+          firewallProblem: 'units have started before its settings were read',
+        });
+      await clock.sleep(50, new AbortController().signal);
+    }
+  }
+
+  /** Returns false if it is not yet known whether the firewall is on. Never rejects. */
+  async #enforce({ verifies }: { verifies: boolean }): Promise<boolean> {
+    const { host, clock, log } = this.#options;
+    try {
+      const policy = await this.#source.read();
+      if (policy === 'unknown') return false;
+      this.#loop.setResync(policy === null ? resyncMs.off : resyncMs.on);
+      await this.#source.save(policy).catch((err: unknown) => this.#cannotSave(err));
+      if (policy !== null) await this.#load(policy, verifies);
+      else if (this.#loaded !== '') await host.remove();
+      if (policy === null) this.#loaded = '';
+      this.#report({ hasFirewall: policy === null ? undefined : true, firewallProblem: undefined });
+    } catch (err) {
+      const firewallProblem = messageOf(err);
+      if (firewallProblem !== this.#reported.firewallProblem)
+        log.warn({ err }, 'cannot update the rules of the firewall');
+      [this.#loaded, this.#failedAt] = [null, clock.monotonic()];
+      this.#report({ hasFirewall: undefined, firewallProblem });
+    }
+    return true;
+  }
+
+  async #load({ allow, machines, servers }: FirewallPolicy, verifies: boolean): Promise<void> {
+    const { host, hasEtcd, clock } = this.#options;
+    if (!this.#loaded) {
+      const problem = await host.probe();
+      if (problem !== null) throw new Error(problem);
+    }
+    if (verifies || !this.#loaded) {
+      const found = await host.sshPorts();
+      // sshd has no ports while it restarts.
+      if (found.length > 0) this.#sshPorts = found;
+    }
+    const known = [...machines.flatMap(({ addresses }) => addresses), ...servers];
+    const peers = hasEtcd ? [tcpPort(musterPorts.peers)] : [];
+    for (const [address, at] of this.#admitted)
+      if (clock.monotonic() - at > admittedMs) this.#admitted.delete(address);
+    const members = [...known, ...this.#admitted.keys()];
+    const rules = { allow, members, closed: [...peers, ...(await this.#unitPorts())] };
+    const script = firewallScripts(rules).ordinary;
+    if (script !== this.#loaded || (verifies && !(await host.areLoaded()))) await host.load(rules);
+    this.#loaded = script;
+    if (!hasEtcd || !verifies) return;
+    const atBoot = { allow, members: known, closed: peers };
+    await host.saveForBoot(atBoot).catch((err: unknown) => this.#cannotSave(err));
+  }
+
+  async #unitPorts(): Promise<Port[]> {
+    const { host, clock } = this.#options;
+    const [units, now] = [host.unitPorts(), clock.monotonic()];
+    const declare = (unit: string, port: Port): unknown =>
+      this.#declared.set(`${port.protocol} ${port.address} ${port.port}`, { unit, port, at: now });
+    for (const [unit, { closed }] of units) for (const port of closed) declare(unit, port);
+    for (const [unit, port] of await host.autoPorts.given()) declare(unit, tcpPort(port));
+    for (const [key, { unit, port, at }] of this.#declared) {
+      if (now - at <= formerPortMs) continue;
+      // A service that muster has not started may run with its old file for any time.
+      if (units.has(unit) && (await host.autoPorts.listening()).has(port.port)) declare(unit, port);
+      else this.#declared.delete(key);
+    }
+    const reserved = [22, ...this.#sshPorts, musterPorts.api, musterPorts.etcd].map(tcpPort);
+    const open = [...[...units.values()].flatMap((unit) => unit.open), ...reserved];
+    const claimOf = (port: Port) => ({ ...port, isShared: false, option: '' });
+    const isOpen = (port: Port): boolean =>
+      open.some(
+        (other) => other.port === port.port && portsConflict(claimOf(port), claimOf(other)),
+      );
+    return [...this.#declared.values()].map(({ port }) => port).filter((port) => !isOpen(port));
+  }
+
+  #cannotSave(err: unknown): void {
+    this.#options.log.warn({ err }, 'cannot save the firewall for a boot without etcd');
+  }
+
+  #report(changes: Report): void {
+    const before = this.#reported;
+    const isKnown = ([key, value]: [string, unknown]): boolean =>
+      isDeepStrictEqual(before[key as keyof Report], value);
+    if (Object.entries(changes).every(isKnown)) return;
+    this.#reported = { ...before, ...changes };
+    this.#updateMachine(this.#reported);
+  }
+}
+
+/** Returns null for a machine that `init` or `join` has not set up. */
+export function createFirewallController(
+  context: ComponentContext & { readonly registry: Registry },
+): FirewallController | null {
+  const { config, registry, clock, log } = context;
+  const { membership } = config;
+  if (membership === undefined || config.agent.manager !== 'system') return null;
+  return new FirewallController({
+    settings: registry.firewall,
+    machines: registry.machines,
+    followHolders: () => registry.access.follow(),
+    isStoreCurrent: () => {
+      const snapshot = snapshotOrNull(registry.agent);
+      return snapshot !== null && snapshot.isOnHold !== true;
+    },
+    isStoreReachable: () => registry.contact.unbrokenSince() !== null,
+    hasEtcd: membership.role === 'server' && membership.etcd === null,
+    stateDirectory: config.state,
+    host: openFirewallHost(config),
+    ownAddresses: readOwnAddresses,
+    clock,
+    log: log.child({ component: 'firewall' }),
+  });
+}

@@ -1,0 +1,111 @@
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parseRecord, snapshotOrNull } from '@muster/core';
+import type { FirewallSettings, Identity, Machine, WatchedRecords } from '@muster/core';
+import { StateFile } from '@muster/host';
+
+type Holder = Pick<Identity, 'address' | 'revoked' | 'hasOldKeys'>;
+
+export interface FirewallSourceOptions {
+  readonly settings: WatchedRecords<Pick<FirewallSettings, 'isOn' | 'allow'>>;
+  readonly machines: WatchedRecords<Pick<Machine, 'address' | 'addresses'>>;
+  /** Returns the view of the issued certificates, which also has the servers without an agent. */
+  readonly followHolders: () => Promise<{
+    holders(): ReadonlyMap<string, Holder>;
+    onChange(listener: () => void): unknown;
+  }>;
+  /** Returns false while etcd may have the records of a backup, as during the hold after a restore. */
+  readonly isStoreCurrent: () => boolean;
+  readonly stateDirectory: string;
+}
+
+/** Says who reaches the closed ports while the firewall is on. */
+export interface FirewallPolicy {
+  readonly allow: readonly string[];
+  /** The addresses that each machine reported last. An absent one may still run units. */
+  readonly machines: readonly { readonly id: string; readonly addresses: readonly string[] }[];
+  /** The addresses in the certificates of servers. */
+  readonly servers: readonly string[];
+}
+
+/** Derives the policy from etcd, and keeps it in `firewall.json` for a boot without etcd. */
+export class FirewallPolicySource {
+  readonly #options: FirewallSourceOptions;
+  readonly #file: StateFile<FirewallPolicy>;
+  readonly #onChange: () => void;
+  /** The last known policy. It is undefined until the file has been read. */
+  #policy: FirewallPolicy | null | undefined;
+  #savedText = 'null';
+  #isWatching = false;
+
+  constructor(options: FirewallSourceOptions, onChange: () => void) {
+    this.#options = options;
+    this.#onChange = onChange;
+    this.#file = new StateFile(join(options.stateDirectory, 'firewall.json'), parsePolicy);
+    options.settings.onChange(onChange);
+  }
+
+  /** Returns the policy, null if the firewall is off, or `unknown` without etcd and without a file. */
+  async read(): Promise<FirewallPolicy | null | 'unknown'> {
+    if (this.#policy === undefined) {
+      // Even a damaged file shows that the firewall was on.
+      this.#policy = await this.#file.loadOr(() => ({ allow: [], machines: [], servers: [] }));
+      this.#savedText = JSON.stringify(this.#policy);
+    }
+    const before = this.#policy;
+    const settings = snapshotOrNull(this.#options.settings);
+    if (settings === null) return before ?? 'unknown';
+    if (settings.unreadable.length > 0) return before;
+    const { isOn, allow = [] } = settings.records.get('firewall') ?? {};
+    // A backup from before `firewall=on` opens the ports only when the restore is accepted.
+    const isHeld = isOn === undefined && before !== null && !this.#options.isStoreCurrent();
+    if (isOn !== true && !isHeld) return (this.#policy = null);
+    const members = await this.#readMembers(before);
+    if (members === null) return before ?? 'unknown';
+    return (this.#policy = { allow: isHeld ? before.allow : allow, ...members });
+  }
+
+  async save(policy: FirewallPolicy | null): Promise<void> {
+    const text = JSON.stringify(policy);
+    if (text === this.#savedText) return;
+    await (policy === null ? rm(this.#file.path, { force: true }) : this.#file.save(policy));
+    this.#savedText = text;
+  }
+
+  /** Opens its watches on first use, so that they cost nothing while the firewall is off. */
+  async #readMembers(before: FirewallPolicy | null): Promise<Omit<FirewallPolicy, 'allow'> | null> {
+    const { machines, followHolders, isStoreCurrent } = this.#options;
+    const view = await followHolders().catch(() => null);
+    if (view === null) return null;
+    if (!this.#isWatching) for (const each of [machines, view]) each.onChange(this.#onChange);
+    this.#isWatching = true;
+    const present = snapshotOrNull(machines)?.records;
+    if (present === undefined) return null;
+    const holders = view.holders();
+    const known = new Map(before?.machines.map(({ id, addresses }) => [id, addresses]));
+    for (const [id, { address, addresses = [] }] of present)
+      known.set(id, [...new Set([...addresses, ...(address === null ? [] : [address])])]);
+    // The address of a machine that has left may soon belong to a stranger.
+    const isMember = (id: string): boolean => {
+      const holder = holders.get(id);
+      if (holder === undefined) return present.has(id) || !isStoreCurrent();
+      return holder.revoked === undefined || holder.hasOldKeys === true;
+    };
+    const ids = [...known.keys()].filter(isMember).sort();
+    return {
+      machines: ids.map((id) => ({ id, addresses: known.get(id) ?? [] })),
+      servers: [...holders].flatMap(([id, { address }]) => (isMember(id) ? (address ?? []) : [])),
+    };
+  }
+}
+
+function parsePolicy(value: unknown): FirewallPolicy | null {
+  const parsed = parseRecord(JSON.stringify(value), (f) => ({
+    allow: f.listOfTexts('allow'),
+    machines: f
+      .objects('machines')
+      .map((each) => ({ id: each.text('id'), addresses: each.listOfTexts('addresses') })),
+    servers: f.listOfTexts('servers'),
+  }));
+  return parsed.type === 'parsed' ? parsed.record : null;
+}
