@@ -1,7 +1,7 @@
 export { ApiError, isTooOld, nullOnErrorCode } from './api-error.ts';
 export { createApiClient } from './client.ts';
 export type { ApiClient, JournalOptions } from './client.ts';
-export { BadEndpointError, unreachableError, UnreachableError } from './endpoint.ts';
+export { BadEndpointError, parseEndpoint, unreachableError, UnreachableError } from './endpoint.ts';
 export type { ClientTls, Endpoint, ConnectionTarget } from './endpoint.ts';
 export {
   findServerAcceptingCertificate,
@@ -17,6 +17,7 @@ export { startRemoteExec } from './remote-run.ts';
 export type { RemoteExecResult, RemoteRun } from './remote-run.ts';
 export { ExecFrameChannel, execUpgradeHeader } from './run-channel.ts';
 export { fetchServerTime } from './server-time.ts';
+export type { ServerRoute } from './join-cluster.ts';
 export type { Dialer } from './stream-agent.ts';
 export type { ApiClientOptions } from './transport.ts';
 export { httpRequestOnce } from './exchange.ts';

@@ -14,13 +14,22 @@ import { createApiClient } from './client.ts';
 import { parseEndpoint, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls } from './endpoint.ts';
 import { fetchServerTime } from './server-time.ts';
+import type { Dialer } from './stream-agent.ts';
 
 /** The host is no server of the token's cluster. The secret has not been sent to it. */
 export class WrongClusterError extends MusterError {
   readonly code = 'wrong-cluster';
 }
 
-export interface JoinOptions {
+/** Says how to reach a server. The default is a direct connection. */
+export interface ServerRoute {
+  /** It has to try the servers itself, so only the first address is used. */
+  readonly dialer?: Dialer;
+  /** The timeout for connecting to the last address. */
+  readonly connectMs?: number;
+}
+
+export interface JoinOptions extends ServerRoute {
   /** `HOST` or `HOST:PORT` of servers. The first one that proves to be a server is asked. */
   readonly addresses: readonly string[];
   readonly token: string;
@@ -41,10 +50,11 @@ const handshakeMs = { withOthersLeft: 2000, last: 10_000 };
  * @throws {WrongClusterError | UnreachableError | ApiError | InvalidInputError}
  */
 export async function joinCluster(options: JoinOptions): Promise<IssuedCertificates> {
-  const { addresses, key, machine, details, timeoutMs = 60_000 } = options;
+  const { addresses, key, machine, details, dialer, timeoutMs = 60_000 } = options;
   const { fingerprint, secret } = splitJoinToken(options.token);
-  const { url, ca } = await findServer(addresses, { fingerprint, owner: 'this token' });
-  const client = createApiClient({ endpoint: url, tls: { ca, servername: serverName }, timeoutMs });
+  const { url, ca } = await findServer(addresses, { fingerprint, owner: 'this token' }, options);
+  const tls = { ca, servername: serverName };
+  const client = createApiClient({ endpoint: url, tls, timeoutMs, ...(dialer && { dialer }) });
   try {
     return await client.join({
       secret,
@@ -74,13 +84,16 @@ export async function joinCluster(options: JoinOptions): Promise<IssuedCertifica
 export async function findServerAcceptingCertificate(
   addresses: readonly string[],
   { tls, owner }: { readonly tls: ClientTls & { readonly ca: string }; readonly owner: string },
+  route: ServerRoute = {},
 ): Promise<{ url: string; servers: readonly string[] }> {
-  const { url } = await findServer(addresses, { fingerprint: caFingerprintOf(tls.ca), owner });
+  const wanted = { fingerprint: caFingerprintOf(tls.ca), owner };
+  const { url } = await findServer(addresses, wanted, route);
   let servers: readonly string[] = [];
   await createApiClient({
     endpoint: url,
     tls: { ...tls, servername: serverName },
     onServers: (urls) => (servers = urls),
+    ...(route.dialer && { dialer: route.dialer }),
   }).version();
   return { url, servers };
 }
@@ -119,13 +132,15 @@ interface WantedCluster {
 async function findServer(
   addresses: readonly string[],
   wanted: WantedCluster,
+  { dialer, connectMs = handshakeMs.last }: ServerRoute,
 ): Promise<{ url: string; ca: string }> {
-  const servers = addresses.map((address) => ({ address, url: urlOfAddress(address) }));
+  const all = addresses.map((address) => ({ address, url: urlOfAddress(address) }));
+  const servers = dialer === undefined ? all : all.slice(0, 1);
   let failure: unknown = new InvalidInputError('the address of a server is missing');
   for (const [i, { address, url }] of servers.entries()) {
-    const limitMs = i < servers.length - 1 ? handshakeMs.withOthersLeft : handshakeMs.last;
+    const limitMs = i < servers.length - 1 ? handshakeMs.withOthersLeft : connectMs;
     try {
-      return { url, ca: findAuthority(await fetchChain(url, limitMs), wanted, address) };
+      return { url, ca: findAuthority(await fetchChain(url, limitMs, dialer), wanted, address) };
     } catch (error) {
       // Prefer to report an unreachable address: it may be the right one, and worth a retry.
       if (!(failure instanceof UnreachableError)) failure = error;
@@ -154,18 +169,23 @@ function findAuthority(
 }
 
 /** Returns the certificates that a server shows, its own first. They are not checked. */
-function fetchChain(url: string, limitMs: number): Promise<Buffer[]> {
+function fetchChain(url: string, limitMs: number, dialer?: Dialer): Promise<Buffer[]> {
   const endpoint = parseEndpoint(url);
   if (endpoint.type === 'unix') throw new TypeError('a server has a TCP address');
   const { host, port } = endpoint;
   const { connect } = process.getBuiltinModule('node:tls');
   return new Promise((resolve, reject) => {
-    const socket = connect({ host, port, servername: serverName, rejectUnauthorized: false });
+    const stream = dialer?.dial(endpoint);
+    const shown = dialer === undefined ? url : `${url} ${dialer.via}`;
+    const fail = (cause: unknown): void => reject(unreachableError({ ...endpoint, shown }, cause));
+    stream?.on('error', fail);
+    const target = stream === undefined ? { host, port } : { socket: stream };
+    const socket = connect({ ...target, servername: serverName, rejectUnauthorized: false });
     const giveUp = (): void =>
       void socket.destroy(new Error(`no answer within ${limitMs / 1000} s`));
     const timer = setTimeout(giveUp, limitMs);
     socket.once('close', () => clearTimeout(timer));
-    socket.on('error', (cause) => reject(unreachableError(endpoint, cause)));
+    socket.on('error', fail);
     socket.once('secureConnect', () => {
       const chain = new Set<Buffer>();
       let cert: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true);

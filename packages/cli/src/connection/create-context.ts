@@ -10,6 +10,7 @@ import { chooseEndpoint, localApiSocket, readTlsFiles } from './endpoint-option.
 import type { EndpointOptions } from './endpoint-option.ts';
 import { hostNameRefresher, hostNameUse } from './host-names.ts';
 import { apiTargetOfLogin, readLogin, selectedCluster } from './logins.ts';
+import type { TunnelOpener } from './logins.ts';
 import type { SshOptions } from './ssh-arguments.ts';
 import { openTunnel } from './tunnel.ts';
 import type { Tunnel } from './tunnel.ts';
@@ -43,11 +44,14 @@ export function createCommandContext(
     // Host names are fetched after the first response, so that an outage costs only one timeout.
     const readNames =
       nameUse !== null && options.isUnattended !== true ? hostNameRefresher(nameUse) : undefined;
-    if (options.tunnel === undefined)
-      return createApiClient(clientOptions(options, given), readNames);
-    const tunnel = openTunnel(options.tunnel, options);
-    tunnels.push(tunnel);
-    return createApiClient({ ...clientOptions(options, given), dialer: tunnel.dialer }, readNames);
+    const openRoutes: TunnelOpener = (routes, ends) => {
+      const tunnel = openTunnel(routes, options);
+      if (ends === 'with-command') tunnels.push(tunnel);
+      return tunnel;
+    };
+    const { tunnel: host } = options;
+    const through = host && { dialer: openRoutes([{ host }], 'with-command').dialer };
+    return createApiClient({ ...clientOptions(options, given, openRoutes), ...through }, readNames);
   };
   return {
     ...given,
@@ -65,9 +69,10 @@ export function createCommandContext(
 function clientOptions(
   options: GlobalOptions,
   given: Omit<CommandContext, 'connect' | 'close'>,
+  open: TunnelOpener,
 ): ApiClientOptions {
   const { terminal, environment } = given;
-  const target = chooseApiTarget(options, given);
+  const target = chooseApiTarget(options, given, open);
   return {
     ...target,
     user: userName(environment),
@@ -90,7 +95,7 @@ function optionsOf(program: Command, connectOptions?: ConnectOptions): GlobalOpt
   return { ...options, timeout: ms / 1000, sshTimeout: ms / 1000, isUnattended: true };
 }
 
-function userName(environment: CommandContext['environment']): string {
+export function userName(environment: CommandContext['environment']): string {
   const behindSudo = environment['SUDO_USER'];
   if (behindSudo !== undefined) return behindSudo;
   // A user without an entry in passwd(5) is common in containers.
@@ -105,12 +110,13 @@ function userName(environment: CommandContext['environment']): string {
 function chooseApiTarget(
   options: EndpointOptions,
   context: Pick<CommandContext, 'environment' | 'programName' | 'terminal'>,
-): ConnectionTarget & Pick<ApiClientOptions, 'fallback'> {
+  open: TunnelOpener,
+): ConnectionTarget & Pick<ApiClientOptions, 'fallback' | 'dialer'> {
   const { environment, programName, terminal } = context;
   const { cluster, endpoint, tunnel } = options;
   if (cluster !== undefined) {
     if (tunnel === undefined)
-      return apiTargetOfLogin(readLogin(cluster, environment), terminal, endpoint);
+      return apiTargetOfLogin(readLogin(cluster, environment), terminal, { endpoint, open });
     throw new UsageError('--cluster and --tunnel are two ways to a cluster: use one of them');
   }
   const tls = readTlsFiles(options);
@@ -118,7 +124,8 @@ function chooseApiTarget(
   if (tunnel !== undefined || programName === 'fleetctl') return direct;
   if (endpoint === undefined && localApiSocket() === null) {
     const selected = selectedCluster(environment);
-    if (selected !== null) return apiTargetOfLogin(readLogin(selected, environment), terminal);
+    if (selected !== null)
+      return apiTargetOfLogin(readLogin(selected, environment), terminal, { open });
   }
   const fallback = (fingerprint: string): ConnectionTarget | null => {
     const selected = selectedCluster(environment);

@@ -1,8 +1,8 @@
-import { existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
-import type { ConnectionTarget } from '@muster/client';
+import type { ApiClientOptions, ConnectionTarget } from '@muster/client';
 import { succeeds, tryOrNull } from '@muster/core';
 import type { IssuedCertificates } from '@muster/protocol';
 import {
@@ -17,6 +17,8 @@ import { describeFsError } from '../args/file-problem.ts';
 import { readFileWithLimit } from '../args/read-file.ts';
 import type { Terminal } from '../output/terminal.ts';
 import type { CommandContext } from './context.ts';
+import { parseSshDestination } from './ssh-arguments.ts';
+import type { Tunnel, TunnelRoute } from './tunnel.ts';
 
 type Environment = CommandContext['environment'];
 
@@ -28,7 +30,12 @@ interface Login {
   readonly servers: readonly string[];
   /** Additional URLs that the user has given, such as that of a forwarded port. */
   readonly addresses: readonly string[];
+  /** The ways to the servers through ssh. Empty if the login connects directly. */
+  readonly tunnels: readonly LoginTunnel[];
 }
+
+export type LoginTunnel = Required<TunnelRoute>;
+type Ways = { readonly urls: readonly string[]; readonly tunnels: readonly LoginTunnel[] };
 
 export const clusterNamePattern = /^\w[\w.-]{0,99}$/;
 
@@ -84,12 +91,20 @@ export function readLogin(cluster: string, environment: Environment): Login {
   };
   const pem = (name: string): string => read(name, caFingerprintOf);
   const urls = (name: string): string[] => read(name, () => true).match(/https:\/\/[^\s,]+/g) ?? [];
+  const tunnels = existsSync(path.join(directory, 'tunnels')) ? read('tunnels', parseTunnels) : '';
   return {
     directory,
+    tunnels: parseTunnels(tunnels),
     tls: { ca: pem('ca.pem'), cert: pem('cert.pem'), key: pem('key.pem') },
     servers: urls('servers'),
     addresses: existsSync(path.join(directory, 'addresses')) ? urls('addresses') : [],
   };
+}
+
+/** Each line has `[USER@]HOST[:PORT] URL`. */
+function parseTunnels(text: string): LoginTunnel[] {
+  const lines = text.matchAll(/^(\S+) (https:\S+)/gm);
+  return Array.from(lines, ([, host = '', url = '']) => ({ host: parseSshDestination(host), url }));
 }
 
 /** Checks whether the directory already holds keys or certificates of another cluster. */
@@ -104,10 +119,10 @@ export function hasOtherClusterKeys(directory: string, fingerprint: string): boo
 export function writeLogin(
   directory: string,
   { ca, cert, servers }: IssuedCertificates,
-  { key, urls }: { readonly key: string; readonly urls: readonly string[] },
+  { key, ...ways }: Ways & { readonly key: string },
 ): void {
   writeFileAtomically(path.join(directory, 'ca.pem'), ca);
-  writeLoginAddresses(directory, { servers, urls });
+  writeLoginAddresses(directory, { servers, ...ways });
   writeFileAtomically(path.join(directory, 'key.pem'), key, 0o600);
   writeFileAtomically(path.join(directory, 'cert.pem'), cert);
 }
@@ -115,11 +130,18 @@ export function writeLogin(
 /** Stores the cluster's `servers`, and separately those of the user's `urls` that differ. */
 export function writeLoginAddresses(
   directory: string,
-  { servers, urls }: { readonly servers: readonly string[]; readonly urls: readonly string[] },
+  { servers, urls, tunnels }: Ways & { readonly servers: readonly string[] },
 ): void {
   const addresses = urls.filter((url) => !servers.includes(url));
   writeUrlFile(path.join(directory, 'servers'), servers);
   writeUrlFile(path.join(directory, 'addresses'), addresses);
+  const file = path.join(directory, 'tunnels');
+  if (tunnels.length === 0) rmSync(file, { force: true });
+  else
+    writeUrlFile(
+      file,
+      tunnels.map(({ host, url }) => `${host.shown} ${url}`),
+    );
 }
 
 function writeUrlFile(file: string, urls: readonly string[]): void {
@@ -138,21 +160,31 @@ function writeFileAtomically(file: string, text: string, mode = 0o644): void {
   }
 }
 
-const renewalMs = 3000;
+const renewalMs = { direct: 3000, tunnel: 20_000 };
 const remedy = 'if the cluster has a new address, run "musterctl login ADDRESS"';
+
+export type TunnelOpener = (
+  routes: readonly TunnelRoute[],
+  ends: 'with-command' | 'on-close',
+) => Tunnel;
 
 /**
  * Returns the connection target for a login. After the first response, the stored server list is
  * updated and the certificate is renewed if it is due. Neither can fail the command.
- * @param endpoint - replaces the servers of the login
+ * @param endpoint - replaces the servers and tunnels of the login
+ * @param open - opens a tunnel that ends with the command, or else has to be closed
  */
 export function apiTargetOfLogin(
   login: Login,
   terminal: Terminal,
-  endpoint?: string,
-): ConnectionTarget {
-  const { directory, tls } = login;
+  { endpoint, open }: { readonly endpoint?: string | undefined; readonly open?: TunnelOpener } = {},
+): ConnectionTarget & Pick<ApiClientOptions, 'dialer'> {
+  const { directory, tls, servers } = login;
   assertLoginNotExpired(login);
+  // Hosts that are no longer servers come last.
+  const rank = ({ url }: LoginTunnel): number => (servers.includes(url) ? 0 : 1);
+  const routes = endpoint === undefined ? login.tunnels.toSorted((a, b) => rank(a) - rank(b)) : [];
+  const tunnel = routes.length > 0 ? open?.(routes, 'with-command') : undefined;
   const target = {
     endpoint: endpoint ?? [...login.addresses, ...login.servers].join(','),
     tls: { ...tls, servername: serverName },
@@ -164,8 +196,11 @@ export function apiTargetOfLogin(
     isDone = true;
     saveServers(login, urls);
     if (!isRenewalDue(tls.cert, Date.now())) return;
-    createApiClient({ ...target, timeoutMs: renewalMs })
+    const own = tunnel && open?.(routes, 'on-close');
+    const timeoutMs = own === undefined ? renewalMs.direct : renewalMs.tunnel;
+    createApiClient({ ...target, timeoutMs, ...(own && { dialer: own.dialer }) })
       .renewCertificate()
+      .finally(() => own?.close())
       .then(({ cert }) => {
         const isBetter = isBetterCertificate(cert, tls.cert, Date.now());
         return isBetter ? writeFileAtomically(path.join(directory, 'cert.pem'), cert) : undefined;
@@ -176,7 +211,7 @@ export function apiTargetOfLogin(
         );
       });
   };
-  return { ...target, onServers };
+  return { ...target, onServers, ...(tunnel && { dialer: tunnel.dialer }) };
 }
 
 /** @throws {CommandFailedError} */

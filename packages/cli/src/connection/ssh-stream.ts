@@ -18,7 +18,11 @@ const stderrWaitMs = 200;
  * fails, the stream's error has the reason in one sentence. Destroying the stream ends ssh.
  */
 export class SshStream extends Duplex {
-  readonly #child: SshProcess;
+  #child: SshProcess;
+  readonly #starts: (() => SshProcess)[];
+  readonly #skipTo: string;
+  /** Everything that was written, as long as another ssh may have to send it again. */
+  #unanswered: Buffer[] | null;
   #errorOutput = '';
   /** Buffers output, such as a login banner, until the response begins. It is null afterwards. */
   #skipped: Buffer | null;
@@ -26,23 +30,21 @@ export class SshStream extends Duplex {
   #idleTimer: NodeJS.Timeout | undefined;
 
   /**
+   * @param starts - start ssh. If one fails before any response, the next one gets the same input.
+   *   That is safe only with TLS, which sends no request before a response.
    * @param skipTo - the first characters of the response. Anything before them is skipped, because
    *   a login may print text first. If null, nothing is skipped.
    */
-  constructor(child: SshProcess, { skipTo }: { readonly skipTo: string | null }) {
+  constructor(
+    starts: readonly (() => SshProcess)[],
+    { skipTo }: { readonly skipTo: string | null },
+  ) {
     super();
-    this.#child = child;
+    this.#starts = [...starts];
+    this.#skipTo = skipTo ?? '';
     this.#skipped = skipTo === null ? null : Buffer.alloc(0);
-    child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      this.#errorOutput = (this.#errorOutput + text).slice(-maxKept);
-    });
-    child.stdout.on('data', (piece: Buffer) => this.#receive(piece, skipTo ?? ''));
-    // Write errors are ignored, because the child's `close` event reports the real reason.
-    child.stdin.on('error', () => {});
-    child.once('error', (error: NodeJS.ErrnoException) => {
-      this.destroy(new Error(error.code === 'ENOENT' ? noProgram : error.message));
-    });
-    this.#awaitEnd(child);
+    this.#unanswered = starts.length > 1 ? [] : null;
+    this.#child = this.#startNext();
   }
 
   override _read(): void {
@@ -51,6 +53,7 @@ export class SshStream extends Duplex {
 
   override _write(piece: Buffer, _: BufferEncoding, done: () => void): void {
     this.#touch();
+    this.#unanswered?.push(piece);
     this.#child.stdin.write(piece, () => done());
   }
 
@@ -79,6 +82,23 @@ export class SshStream extends Duplex {
     return this;
   }
 
+  #startNext(): SshProcess {
+    const child = this.#starts.shift()?.();
+    if (child === undefined) throw new TypeError('a tunnel needs a host');
+    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      this.#errorOutput = (this.#errorOutput + text).slice(-maxKept);
+    });
+    child.stdout.on('data', (piece: Buffer) => this.#receive(piece));
+    // Write errors are ignored, because the child's `close` event reports the real reason.
+    child.stdin.on('error', () => {});
+    child.once('error', (error: NodeJS.ErrnoException) => {
+      this.destroy(new Error(error.code === 'ENOENT' ? noProgram : error.message));
+    });
+    this.#awaitEnd(child);
+    for (const piece of this.#unanswered ?? []) child.stdin.write(piece);
+    return child;
+  }
+
   /** Ends the stream when ssh exits rather than at EOF, because only then is its status known. */
   #awaitEnd(child: SshProcess): void {
     let timer: NodeJS.Timeout | undefined;
@@ -97,11 +117,12 @@ export class SshStream extends Duplex {
     this.#idleTimer = setTimeout(() => this.emit('timeout'), this.#idleMs);
   }
 
-  #receive(piece: Buffer, skipTo: string): void {
+  #receive(piece: Buffer): void {
     this.#touch();
+    this.#unanswered = null;
     if (this.#skipped === null) return this.#forward(piece);
     const all = Buffer.concat([this.#skipped, piece]);
-    const start = startOf(skipTo, all);
+    const start = startOf(this.#skipTo, all);
     if (start !== null) {
       this.#skipped = null;
       this.#forward(all.subarray(start));
@@ -118,7 +139,9 @@ export class SshStream extends Duplex {
 
   #end(status: number | null): void {
     const hasNoAnswer = this.#skipped !== null;
-    if (status === 0 && !hasNoAnswer) this.push(null);
+    if (this.#unanswered !== null && this.#starts.length > 0 && !this.destroyed)
+      this.#child = this.#startNext();
+    else if (status === 0 && !hasNoAnswer) this.push(null);
     else this.destroy(new Error(explainEnd(status, this.#errorOutput, firstLine(this.#skipped))));
   }
 }
@@ -130,7 +153,7 @@ export function killSsh(child: SshProcess): void {
   if (child.pid !== undefined) child.kill();
 }
 
-const noProgram = 'there is no program ssh in PATH';
+export const noProgram = 'there is no program ssh in PATH';
 
 /** Finds a text at the beginning of a line. Returns its position, or null. */
 function startOf(text: string, bytes: Buffer): number | null {
@@ -149,7 +172,7 @@ function firstLine(bytes: Buffer | null): string {
  * Explains why ssh has ended, with the last error message of ssh or of the remote command.
  * @param printed - the first line of output, if there was no response
  */
-function explainEnd(status: number | null, errorOutput: string, printed: string): string {
+export function explainEnd(status: number | null, errorOutput: string, printed: string): string {
   const lines = errorOutput.split(/\r?\n/).map((line) => line.trim());
   const reason = lines.findLast((line) => line !== '' && !ignoredLine.test(line));
   if (reason !== undefined) {

@@ -1,3 +1,4 @@
+import { parseEndpoint } from '@muster/client';
 import type { Dialer, Endpoint } from '@muster/client';
 import { shellQuote, sshHostArguments } from './ssh-arguments.ts';
 import type { SshDestination, SshOptions } from './ssh-arguments.ts';
@@ -10,34 +11,48 @@ export interface Tunnel {
   readonly close: () => void;
 }
 
+/** An ssh host, and the URL of the server behind it. Without a URL, the request's endpoint counts. */
+export interface TunnelRoute {
+  readonly host: SshDestination;
+  readonly url?: string;
+}
+
 const signals = ['SIGINT', 'SIGTERM', 'SIGHUP'] as const;
 
 /**
  * Connects to APIs through an ssh host. Each connection is an ssh process of its own. They all end
  * with this program, even if a signal ends it.
+ * @param routes - are tried in turn, until one leads to a response
  */
-export function openTunnel(tunnel: SshDestination, options: SshOptions): Tunnel {
+export function openTunnel(routes: readonly TunnelRoute[], options: SshOptions): Tunnel {
   const running = new Set<SshProcess>();
   const kill = (): void => {
     for (const child of running) killSsh(child);
   };
   // node:child_process is loaded on demand, because few commands need it.
   const { spawn } = process.getBuiltinModule('node:child_process');
+  // A host that is down must not hold up the next one for minutes.
+  const timeout = routes.length > 1 && { sshTimeout: options.sshTimeout ?? 5 };
   const dial = (endpoint: Endpoint): SshStream => {
     // While another connection is open, ssh fails instead of asking for a password again.
     const isUnattended = options.isUnattended === true || running.size > 0;
-    const args = sshTunnelArguments(tunnel, { ...options, isUnattended }, endpoint);
-    const child = spawn('ssh', args, { stdio: ['pipe', 'pipe', 'pipe'] });
-    running.add(child);
-    child.once('close', () => running.delete(child));
-    return new SshStream(child, { skipTo: endpoint.type === 'unix' ? 'HTTP/1.' : null });
+    const starts = routes.map(({ host, url }) => (): SshProcess => {
+      const to = url === undefined ? endpoint : parseEndpoint(url);
+      const args = sshTunnelArguments(host, { ...options, ...timeout, isUnattended }, to);
+      const child = spawn('ssh', args, { stdio: ['pipe', 'pipe', 'pipe'] });
+      running.add(child);
+      child.once('close', () => running.delete(child));
+      return child;
+    });
+    return new SshStream(starts, { skipTo: endpoint.type === 'unix' ? 'HTTP/1.' : null });
   };
   const cancel = atEnd(kill);
   const close = (): void => {
     cancel();
     kill();
   };
-  return { dialer: { via: `through ${tunnel.shown}`, dial }, close };
+  const via = `through ${routes.map(({ host }) => host.shown).join(' or ')}`;
+  return { dialer: { via, dial }, close };
 }
 
 /** Returns the arguments for ssh to connect its standard input and output with an endpoint. */
