@@ -19,6 +19,7 @@ import {
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { FileLocation } from '../directory/problems.ts';
+import { findForeignProgram } from './foreign-programs.ts';
 import { displayPath, MissingSourceError, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';
 import { manifestOf } from './read-bundle.ts';
@@ -53,6 +54,7 @@ export class FileSourceResolver {
   /** Caches the unit files that the cluster has stored, by unit name. */
   readonly #stored = new Map<string, string | null>();
   readonly #mountPoints = new MountPointAdder();
+  #architectures: Promise<string[]> | undefined;
 
   constructor(options: FileSourceOptions, findings: SourceCallbacks) {
     this.#reader = new FileSourceReader(options);
@@ -93,11 +95,28 @@ export class FileSourceResolver {
         for (const [line, problem] of unrunnablePrograms(file, source, bundle))
           this.#findings.warn(line, problem);
         this.#checkAssets(file, source, bundle);
+        await this.#checkPlatform(each, bundle);
       }
       const digest = typeof bundle === 'string' ? bundle : bundle.manifest.digest;
       lines.push({ ...bundleLineFor({ ...source, digest }), path: option.path, line: option.line });
     }
     return lines;
+  }
+
+  async #checkPlatform({ source, option }: PlacedSource, bundle: LocalBundle): Promise<void> {
+    const { programs = [], label } = bundle;
+    if (programs.length === 0) return;
+    this.#architectures ??= (this.#options.connect?.().machines() ?? Promise.resolve([])).then(
+      (machines) => [...new Set(machines.flatMap(({ architecture }) => architecture ?? []))],
+      // This is only a warning, and the requests that follow report an outage.
+      () => [],
+    );
+    const wanted = source.architecture === null ? await this.#architectures : [source.architecture];
+    const found = findForeignProgram(programs, wanted);
+    if (found === undefined) return;
+    const target = ['Linux', wanted.join(' or ')].filter(Boolean).join(' on ');
+    const text = `${displayPath(label, found.path)} was built for ${found.platform}, and cannot run on the machines: build or install it for ${target}`;
+    this.#findings.warn(option, text);
   }
 
   #checkAssets(file: PlacedFile, source: FileSource, { manifest, label }: LocalBundle): void {

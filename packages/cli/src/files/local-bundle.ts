@@ -1,5 +1,6 @@
 import type { Digest, Manifest } from '@muster/core/files';
 import type { FileChunkReader } from '@muster/files';
+import type { ProgramFile } from './foreign-programs.ts';
 
 /** The content of a source, as musterctl has read it. */
 export interface LocalBundle {
@@ -14,6 +15,8 @@ export interface LocalBundle {
   readonly downloads?: readonly string[];
   /** Whether `LoadCredential=` or `EnvironmentFile=` uses it. Plans then hide its content. */
   readonly isCredential?: boolean;
+  /** Absent if the bundle comes from the cluster. */
+  readonly programs?: readonly ProgramFile[];
 }
 
 export type LocalBundles = ReadonlyMap<Digest, LocalBundle>;

@@ -12,6 +12,8 @@ import {
   isPrivateKey,
   maxSecretScanBytes,
 } from './content-checks.ts';
+import { platformOf } from './foreign-programs.ts';
+import type { ProgramFile } from './foreign-programs.ts';
 import { escapeIgnorePattern, parseIgnoreRules } from './ignore-rules.ts';
 import type { IgnoreRules } from './ignore-rules.ts';
 import { ignoreFileName, isUtf8Name, readChunkBytes } from './listing.ts';
@@ -30,6 +32,7 @@ interface Reading extends ReadBundleOptions {
   readonly listing: FileSourceListing;
   readonly rules: IgnoreRules;
   readonly refusals: SourceErrorCollector;
+  readonly programs: ProgramFile[];
 }
 
 /**
@@ -42,7 +45,14 @@ export async function readBundle(
 ): Promise<LocalBundle> {
   const { label } = options;
   const refusals = new SourceErrorCollector(listing, label, options.warn);
-  const reading = { ...options, listing, refusals, rules: await readRules(listing, refusals) };
+  const programs: ProgramFile[] = [];
+  const reading = {
+    ...options,
+    listing,
+    refusals,
+    programs,
+    rules: await readRules(listing, refusals),
+  };
   const listed = await listAll(reading);
   for (const entry of listed) {
     refusals.check(entry);
@@ -63,7 +73,7 @@ export async function readBundle(
     if (type === 'folder') entries.push({ type, path });
     if (type === 'link') entries.push({ type, path, target });
   }
-  return { manifest: manifestOf(entries, label), label, read: readAgain(read, label) };
+  return { manifest: manifestOf(entries, label), label, read: readAgain(read, label), programs };
 }
 
 /** @throws {FileSourceError} */
@@ -129,16 +139,22 @@ async function hashFiles(
   for (const file of files) {
     const { path, size, isExecutable } = file;
     const end = done + size;
+    const noteProgram = (start: Uint8Array): void => {
+      const platform = platformOf(file, start);
+      if (platform !== null) reading.programs.push({ path, platform });
+    };
     try {
       let sha256: string;
       if (size < readChunkBytes) {
         const content = whole(file, read);
         done += content.length;
         sha256 = hash('sha256', content);
+        noteProgram(content);
         if (size <= maxSecretScanBytes) checkContent(file, content, reading);
       } else {
         const sum = createHash('sha256');
         for (const piece of read(file, (buffer ??= Buffer.allocUnsafe(readChunkBytes)))) {
+          if (done + size === end) noteProgram(piece);
           sum.update(piece);
           done += piece.length;
           if (progress.isDue) await pause();

@@ -1,0 +1,31 @@
+import { readFileSync } from 'node:fs';
+import { findForeignProgram, platformOf } from './foreign-programs.ts';
+
+const header = (hex: string): Buffer => Buffer.from(hex.padEnd(40, '0'), 'hex');
+const program = { path: 'app', isExecutable: true };
+
+test('the first bytes tell the platform of programs and libraries', () => {
+  const own = process.arch === 'x64' ? 'x86-64' : process.arch;
+  expect(platformOf(program, readFileSync('/bin/sh'))).toBe(own);
+  expect(platformOf({ path: 'a.node', isExecutable: false }, header('cffaedfe0c'))).toBe('macOS');
+  expect(platformOf(program, header('cafebabe00000002'))).toBe('macOS');
+  expect(platformOf(program, header('cafebabe00000041'))).toBeNull();
+  expect(platformOf({ path: 'downloads/app', isExecutable: false }, header('cffaedfe'))).toBeNull();
+  expect(platformOf(program, Buffer.from('#!/bin/sh'))).toBeNull();
+});
+
+test.each([
+  ['app:arm64', 'app'],
+  ['app:macOS', 'app'],
+  ['linux/app:x86-64 mac/app:macOS', undefined],
+  ['node_modules/a/mac.node:macOS node_modules/a/linux.node:x86-64', undefined],
+  ['node_modules/@a/mac/a.node:macOS node_modules/@a/linux/a.node:x86-64', undefined],
+  ['node_modules/a/linux.node:x86-64 node_modules/b/b.node:macOS', 'node_modules/b/b.node'],
+  ['node_modules/fsevents/fsevents.node:macOS', undefined],
+])('of %s, machines with x86-64 cannot run %s', (files, expected) => {
+  const programs = files.split(' ').map((each) => {
+    const [path = '', platform = ''] = each.split(':');
+    return { path, platform };
+  });
+  expect(findForeignProgram(programs, ['x86-64'])?.path).toBe(expected);
+});

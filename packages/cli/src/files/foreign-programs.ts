@@ -1,0 +1,48 @@
+import { groupBy } from '@muster/core';
+
+/** A compiled program or library in a bundle. */
+export interface ProgramFile {
+  readonly path: string;
+  /** `macOS`, or systemd's name for a processor. */
+  readonly platform: string;
+}
+
+const elfMachines = new Map([
+  [40, 'arm'],
+  [62, 'x86-64'],
+  [183, 'arm64'],
+  [243, 'riscv64'],
+]);
+
+/** Returns the platform of a program or a library from its first bytes, or null for other files. */
+export function platformOf(
+  file: { path: string; isExecutable: boolean },
+  start: Uint8Array,
+): string | null {
+  if (start.length < 20 || !(file.isExecutable || /\.(?:node|dylib|so[.\d]*)$/.test(file.path)))
+    return null;
+  const header = Buffer.from(start.subarray(0, 20));
+  const magic = header.readUInt32BE(0);
+  if (magic === 0x7f454c46) return elfMachines.get(header.readUInt16LE(18)) ?? null;
+  // A universal binary begins like a Java class, whose next number is a version from 45 on.
+  const isUniversal = magic === 0xcafebabe && header.readUInt32BE(4) < 45;
+  return magic === 0xcffaedfe || isUniversal ? 'macOS' : null;
+}
+
+/**
+ * Returns a program that none of these processors can run. A library that brings builds for several
+ * platforms counts only if none of them fits, and so does the rest of the bundle.
+ */
+export function findForeignProgram(
+  programs: readonly ProgramFile[],
+  architectures: readonly string[],
+): ProgramFile | undefined {
+  const libraryOf = ({ path }: ProgramFile): string =>
+    /^.*(?:node_modules|site-packages)\/[^/]+/.exec(path)?.[0].replace(/^.*node_modules\//, '') ??
+    '';
+  // fsevents is an optional part of many tools, which load it only on macOS.
+  const groups = [...groupBy(programs, libraryOf)].filter(([library]) => library !== 'fsevents');
+  const fits = ({ platform }: ProgramFile): boolean =>
+    platform !== 'macOS' && (architectures.length === 0 || architectures.includes(platform));
+  return groups.find(([, group]) => !group.some(fits))?.[1][0];
+}
