@@ -1,7 +1,8 @@
-// The entry point of the single executable. It is musterd if it is called by that name, and
-// musterctl otherwise. The programs are assets, so that neither has to load the other.
+// The entry point of /usr/lib/muster/muster. It is musterd if it is called by that name, and
+// musterctl otherwise. In the single executable the programs are assets, so that neither has to load
+// the other. In the package of `musterctl setup` they are files beside this script.
 const { basename } = require('node:path');
-const { getRawAsset } = require('node:sea');
+const { getRawAsset, isSea } = require('node:sea');
 const { Script } = require('node:vm');
 
 const name = basename(process.argv[1]);
@@ -27,7 +28,9 @@ function readSource() {
   return require('node:zlib').brotliDecompressSync(asset, { chunkSize: 64 << 20 });
 }
 
-const cache = Buffer.from(getRawAsset(`${program}.cache`));
-new Script(readSource().toString('latin1'), {
-  filename: `${program}.cjs`,
-}).runInThisContext()(require, cache);
+if (isSea()) {
+  const cache = Buffer.from(getRawAsset(`${program}.cache`));
+  new Script(readSource().toString('latin1'), {
+    filename: `${program}.cjs`,
+  }).runInThisContext()(require, cache);
+} else require(`./${program}.cjs`);

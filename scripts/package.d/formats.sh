@@ -1,4 +1,4 @@
-# Packs the files: for npm, for dpkg and for systemd-sysext.
+# Packs the files: for npm and for systemd-sysext. packaging/tree.sh has the .deb.
 # shellcheck shell=bash
 
 # The same files as `npm pack` in the checkout gives, without what only developers need in
@@ -6,8 +6,9 @@
 make_tgz() {
   local root=$WORK/npm
   install -D -m 0644 -t "$root" LICENSE
-  install -D -m 0644 -t "$root/packaging" packaging/*.{service,slice,socket}
   add_manual "$root"
+  cp -r packaging "$root/"
+  chmod -R u=rwX,go=rX,a-s "$root/packaging"
   cp -r "$WORK/dist" "$root/"
   node -p 'const { name, description, license, engines, bin, files } = require("./package.json");
     JSON.stringify({ name, version: process.argv[1], description, license, engines, bin, files }, null, 2)' \
@@ -16,35 +17,11 @@ make_tgz() {
   publish "$root/muster-$VERSION.tgz" "muster-$VERSION.tgz"
 }
 
-make_deb() {
-  # For dpkg, 1.2.3~rc.1 is older than 1.2.3, and 1.2.3-rc.1 is newer.
-  local root=$WORK/deb-$ARCH version=${VERSION/-/'~'} compression=(-Zxz) kib
-  if ((FAST)); then compression=(-Zzstd -z1); fi
-  make_tree "$root"
-  put "$root/etc/needrestart/conf.d/muster-units.conf" <packaging/needrestart.conf
-  (cd "$root" && find etc -type f -printf '/%p\n') | put "$root/DEBIAN/conffiles"
-  add_changelogs "$root/usr/share/doc/muster" "$version"
-  kib=$(find "$root" -type f -printf '%s\n' | awk '{ sum += $1 } END { printf "%d", sum / 1024 }')
-  sed "s/@VERSION@/$version/; s/@ARCH@/$DEBIAN_ARCH/; s/@SIZE@/$kib/" packaging/debian/control |
-    put "$root/DEBIAN/control"
-  install -t "$root/DEBIAN" packaging/debian/{postinst,prerm,postrm}
-  (cd "$root" && find usr -type f | sort | xargs md5sum >DEBIAN/md5sums)
-  say "compressing the .deb for $ARCH"
-  quietly dpkg-deb --root-owner-group "${compression[@]}" --build "$root" "$root.deb"
-  publish "$root.deb" "muster_${version}_$DEBIAN_ARCH.deb"
-}
-
-# add_changelogs DIR VERSION: Debian policy (12.7) asks for a changelog in its own format, and for the
-# release notes as NEWS.gz.
-add_changelogs() {
-  gzip -9n <CHANGELOG.md >"$1/NEWS.gz"
-  gzip -9n >"$1/changelog.gz" <<EOT
-muster ($2) unstable; urgency=medium
-
-  * NEWS.gz in this directory lists the changes of each version.
-
- -- $(sed -n 's/^Maintainer: //p' packaging/debian/control)  $(date -R -d "@$SOURCE_DATE_EPOCH")
-EOT
+add_man_pages() {
+  local page
+  for page in musterctl.1 musterd.8 muster.unit.5; do
+    node scripts/package.d/man-page.mjs "$page" "$VERSION" | gzip -9n | put "$1/man${page##*.}/$page.gz"
+  done
 }
 
 make_sysext() {

@@ -56,6 +56,7 @@ export const verbs: Readonly<Record<string, () => Promise<AddVerb>>> = {
   login: async () => (await import('./commands/access/login.ts')).addLoginCommand,
   context: async () => (await import('./commands/access/context.ts')).addClusterContextCommand,
   certificate: async () => (await import('./commands/access/certificate.ts')).addCertificateCommand,
+  setup: async () => (await import('./commands/servers/setup.ts')).addSetupCommand,
   init: async () => (await import('./commands/access/init.ts')).addInitCommand,
   join: async () => (await import('./commands/access/join.ts')).addJoinCommand,
   leave: async () => (await import('./commands/access/leave.ts')).addLeaveCommand,

@@ -258,6 +258,7 @@ const latestVerbs: ReadonlySet<string> = new Set([
   'notify',
   'limits',
   'new',
+  'setup',
 ]);
 
 /**
@@ -269,7 +270,10 @@ export function expandVerbPrefix(command: Command, word: string): string {
     (name) => !name.startsWith('_'),
   );
   if (names.includes(word)) return word;
-  const found = names.filter((name) => name.startsWith(word)).sort();
+  // `setup` came later than `set-address`, so `set` keeps its meaning.
+  const found = names
+    .filter((name) => name.startsWith(word) && (word !== 'set' || name !== 'setup'))
+    .sort();
   if (found.length === 0 || word === '') return word;
   const older = found.filter((name) => !latestVerbs.has(name));
   const first = older.filter((name) => !laterVerbs.has(name));

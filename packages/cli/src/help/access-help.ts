@@ -63,7 +63,7 @@ export const authVerbsHelp = {
   },
   login: {
     details:
-      'The token is sent only to a server of its own cluster. The files are written to ~/.config/muster/clusters, and the cluster is selected. The certificate lasts a year, and is renewed when you use it after six months.',
+      'The token is sent only to a server of its own cluster. The files are written to ~/.config/muster/clusters, and the cluster is selected. If no server can be reached directly, the login uses --tunnel and stores it. The certificate lasts a year, and is renewed when you use it after six months.',
     examples: [
       ['login 10.0.0.1 TOKEN', 'logs in, so that other verbs go to this cluster'],
       ['login 10.0.0.9', 'gives an existing login the new address of its cluster'],

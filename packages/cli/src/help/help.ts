@@ -58,7 +58,7 @@ const verbsByHeading = {
   'Servers and backups:': 'servers backup restore recover accept',
   'Networking:': 'names routes',
   'Secrets and access:': 'credential token login context certificate',
-  'Setting up this machine:': 'init join leave set-address',
+  'Setting up machines:': 'setup init join leave set-address',
 };
 
 /** The subcommands that run when none is named. The help of their verb includes theirs. */

@@ -1,5 +1,13 @@
 /** The help of the verbs that make this machine a part of a cluster. */
 export const setupHelp = {
+  setup: {
+    details:
+      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy and nftables, runs init and join, and logs you in. A new cluster gets the firewall and the proxy. Run it again to finish an interrupted run, to add hosts, or to upgrade them. It changes no roles and no settings of a cluster that exists.",
+    examples: [
+      ['setup root@a root@b root@c --install nodejs', 'makes a cluster of three servers'],
+      ['setup root@a root@d --install nodejs', 'adds d to the cluster of the server a'],
+    ],
+  },
   init: {
     details:
       'It needs root. It starts etcd and musterd, and prints the commands with which other machines join. If it is interrupted, run it again.',
@@ -224,10 +232,11 @@ export const machineHelp = {
   },
   'cluster set': {
     details:
-      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back.',
+      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back. firewall=on closes the ports of units to all but the machines of the cluster and the networks of firewall-allow=, and lists these ports first.',
     examples: [
       ['cluster set placement=pack', 'fills one machine after the other'],
       ['cluster set placement=spread', 'chooses the least loaded machine again'],
+      ['cluster set firewall=on', 'closes the ports of units to outsiders'],
       ['cluster set etcd=large', 'restarts etcd with other settings, one server at a time'],
     ],
   },

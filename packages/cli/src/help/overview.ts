@@ -6,6 +6,7 @@ export const overviewHelp = `Usage: musterctl [options] VERB …
 Runs applications on a cluster. A project is a directory of systemd unit files.
 NAME is a project, a unit, or a template for all its instances.
 
+  setup HOST…           make a cluster of servers over ssh, or add to it
   new STACK             write the unit files for node, django, php and others
   apply DIRECTORY       deploy a project; "plan" only shows the changes
   status [NAME]         show what runs, and what is wrong
@@ -19,7 +20,6 @@ NAME is a project, a unit, or a template for all its instances.
   top, events           show resource usage, and what has happened
   web                   open the web UI
   list-machines         list the machines
-  init, join, login     create a cluster, add this machine, or connect to one
   help VERB             show the options and examples of a verb
   help --all            list all verbs, global options and exit statuses
 

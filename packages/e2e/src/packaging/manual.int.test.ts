@@ -10,7 +10,7 @@ let usr: string;
 beforeAll(async () => {
   usr = mkdtempSync(`${tmpdir()}/muster-test-manual-`);
   await sh(
-    `${epoch} VERSION=1.2.3 bash -eo pipefail -c '. scripts/package.d/tree.sh
+    `${epoch} VERSION=1.2.3 bash -eo pipefail -c '. packaging/tree.sh; . scripts/package.d/formats.sh
     add_manual ${usr}/share/doc/muster; add_man_pages ${usr}/share/man'`,
   );
 });

@@ -1,11 +1,12 @@
-# The files below /usr that the .deb, the RPM and the system extension have in common.
+# The files below /usr that the .deb, the RPM and the system extension have in common, and the .deb.
+# scripts/package and assemble.sh both use them, so they need only the tools of a minimal Debian.
 # shellcheck shell=bash
 
 # make_tree ROOT: fills ROOT/usr for the selected architecture.
 make_tree() {
   local usr=$1/usr etcd=${ETCD_FILES[$ARCH]} node name
   node=$(npm_files "node-linux-$ARCH")
-  install -D -t "$usr/lib/muster" "$WORK/muster" "$etcd"/usr/bin/{etcd,etcdutl}
+  install -D -t "$usr/lib/muster" "$WORK/muster" ${PROGRAM_FILES[@]+"${PROGRAM_FILES[@]}"} "$etcd"/usr/bin/{etcd,etcdutl}
   mkdir "$usr/bin"
   for name in musterctl musterd fleetctl; do ln -s ../lib/muster/muster "$usr/bin/$name"; done
   put "$usr/lib/sysusers.d/muster.conf" <packaging/sysusers.conf
@@ -48,13 +49,6 @@ add_manual() {
   chmod -R u=rwX,go=rX,a-s "$1"
 }
 
-add_man_pages() {
-  local page
-  for page in musterctl.1 musterd.8 muster.unit.5; do
-    node scripts/package.d/man-page.mjs "$page" "$VERSION" | gzip -9n | put "$1/man${page##*.}/$page.gz"
-  done
-}
-
 # The units in packaging/ are for an installation by hand. A package has the groups, and its
 # executable takes options for Node.js only from the environment.
 add_units() {
@@ -65,7 +59,7 @@ add_units() {
       "$unit" | put "$1/${unit##*/}"
   done
   if grep -E '^Exec.*(/usr/bin/node|/usr/local/)' "$1"/* >&2; then
-    die 'this line names a file that is not in the package: adapt it in scripts/package.d/tree.sh'
+    die 'this line names a file that is not in the package: adapt it in packaging/tree.sh'
   fi
 }
 
@@ -76,4 +70,35 @@ add_completions() {
   "${completion[@]}" fish | put "$1/fish/vendor_completions.d/musterctl.fish"
   ln -s musterctl "$1/bash-completion/completions/fleetctl"
   ln -s musterctl.fish "$1/fish/vendor_completions.d/fleetctl.fish"
+}
+
+make_deb() {
+  # For dpkg, 1.2.3~rc.1 is older than 1.2.3, and 1.2.3-rc.1 is newer.
+  local root=$WORK/deb-$ARCH version=${VERSION/-/'~'} compression=(-Zxz) kib
+  if ((FAST)); then compression=(-Zzstd -z1); fi
+  make_tree "$root"
+  put "$root/etc/needrestart/conf.d/muster-units.conf" <packaging/needrestart.conf
+  (cd "$root" && find etc -type f -printf '/%p\n') | put "$root/DEBIAN/conffiles"
+  add_changelogs "$root/usr/share/doc/muster" "$version"
+  kib=$(find "$root" -type f -printf '%s\n' | awk '{ sum += $1 } END { printf "%d", sum / 1024 }')
+  sed "s/@VERSION@/$version/; s/@ARCH@/$DEBIAN_ARCH/; s/@SIZE@/$kib/" packaging/debian/control |
+    put "$root/DEBIAN/control"
+  install -t "$root/DEBIAN" packaging/debian/{postinst,prerm,postrm}
+  (cd "$root" && find usr -type f | sort | xargs md5sum >DEBIAN/md5sums)
+  say "compressing the .deb for $ARCH"
+  quietly dpkg-deb --root-owner-group "${compression[@]}" --build "$root" "$root.deb"
+  publish "$root.deb" "muster_${version}_$DEBIAN_ARCH.deb"
+}
+
+# add_changelogs DIR VERSION: Debian policy (12.7) asks for a changelog in its own format, and for the
+# release notes as NEWS.gz.
+add_changelogs() {
+  gzip -9n <CHANGELOG.md >"$1/NEWS.gz"
+  gzip -9n >"$1/changelog.gz" <<EOT
+muster ($2) unstable; urgency=medium
+
+  * NEWS.gz in this directory lists the changes of each version.
+
+ -- $(sed -n 's/^Maintainer: //p' packaging/debian/control)  $(date -R -d "@$SOURCE_DATE_EPOCH")
+EOT
 }

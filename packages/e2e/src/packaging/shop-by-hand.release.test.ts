@@ -4,7 +4,6 @@ import { Outside } from '@muster/lab/fixtures/outside';
 import { Lab, untilText } from '@muster/lab/lab';
 import { builds, version } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { PageCommands } from '../install/page-commands.ts';
 import { mirrorDebian } from './debian-mirror.ts';
 
 jest.setTimeout(1_800_000);
@@ -12,13 +11,12 @@ jest.setTimeout(1_800_000);
 const lab = new Lab();
 const test = sequenceIn(lab);
 const outside = new Outside(lab);
-const page = new PageCommands(lab, ['start/first-application.md']);
+const packages = './muster_*.deb haproxy nodejs postgresql libnss-systemd';
 
 afterAll(() => lab.down());
 afterAll(() => outside.close());
 
-test('at most ten commands of the guide lead from bare machines to the shop', async () => {
-  expect(page.left.flatMap((command) => command.split(/&&|;/)).length).toBeLessThanOrEqual(10);
+test('the .deb alone leads from bare machines to the shop', async () => {
   const { directory } = outside;
   const name = `muster_${version}_amd64.deb`;
   const deb = builds === undefined ? await lab.package() : `${builds}/current/${name}`;
@@ -26,15 +24,19 @@ test('at most ten commands of the guide lead from bare machines to the shop', as
   await chmod(directory, 0o755);
   await copyFile(deb, `${directory}/${name}`);
   await lab.up(3, { system: 'bare-trixie', etcd: 0, binds: [directory] });
-  const [install = ''] = page.left;
-  await mirrorDebian(lab, directory, install.replace(/^apt install( -\S+)*/, ''));
-  const { machines } = await lab.status();
-  for (const { machine } of machines) await lab.sh(machine, `cp ${directory}/${name} /root`);
-
-  const cast = Object.fromEntries(machines.map((each) => [`m${each.machine}`, each]));
-  await page.follow('Make the cluster', cast);
-  await page.follow('Deploy the shop', cast);
-  expect(page.left).toEqual([]);
+  await mirrorDebian(lab, directory, packages);
+  const install = `cd ${directory}; DEBIAN_FRONTEND=noninteractive apt install --update -y ${packages}`;
+  for (const machine of [1, 2, 3]) await lab.sh(machine, install);
+  const created = await lab.sh(1, `musterctl init --address ${(await lab.machine(1)).address}`);
+  for (const machine of [2, 3])
+    await lab.sh(machine, /musterctl join .*/.exec(created)?.[0] ?? 'false');
+  const applied = await lab.sh(
+    1,
+    `set -e; cd /root; echo secret | musterctl credential set shop-db-password
+    printf '[X-Fleet]\\nRoute=\\nRoute=shop.example.org\\n' | install -Dm644 /dev/stdin mine/shop-web@.service.d/host.conf
+    musterctl apply --yes /usr/share/muster/examples/proxy /usr/share/muster/examples/shop mine`,
+  );
+  expect(applied).toContain('https://shop.example.org/');
 });
 
 test("each machine takes an order from outside, and only the user's host has a route", async () => {

@@ -1,0 +1,106 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { InvalidArgumentError, Option } from 'commander';
+import type { Command } from 'commander';
+import { messageOf } from '@muster/core';
+import { exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
+import type { CommandContext } from '../../connection/context.ts';
+import { parseSshDestination } from '../../connection/ssh-arguments.ts';
+import type { SshDestination } from '../../connection/ssh-arguments.ts';
+import { yesOption } from '../../output/confirm.ts';
+import { givenPackage, ownPackage } from '../../setup/package-source.ts';
+import { setUpHosts } from '../../setup/set-up-hosts.ts';
+import type { SetupOptions } from '../../setup/set-up-hosts.ts';
+import { HostError, SshHost } from '../../setup/ssh-host.ts';
+import { parseClusterName } from '../access/login.ts';
+
+type Options = Omit<SetupOptions, 'install'> & {
+  readonly install?: string[];
+  readonly package?: string;
+};
+
+export function addSetupCommand(program: Command, context: CommandContext): void {
+  program
+    .command('setup')
+    .description('make a cluster of hosts over ssh, add hosts to it, or upgrade them')
+    .argument('<host...>', '[USER@]HOST[:PORT], as root or with sudo', addHost)
+    .option(
+      '--install <packages>',
+      'Debian packages for all hosts, separated by commas',
+      addPackages,
+    )
+    .addOption(
+      new Option(
+        '--role <role>',
+        'the role of new hosts (default: servers until there are three)',
+      ).choices(['server', 'worker']),
+    )
+    .option('--name <name>', 'the name of the cluster on this computer', parseClusterName)
+    .option('--address <ip>', "the first host's address in a new cluster")
+    .option('--package <file>', "install this .deb of muster, not this musterctl's version")
+    .option('--debian-etcd', "take Debian 13's older etcd if the mirrors lack the pinned one")
+    .addOption(yesOption())
+    .action(async (destinations: SshDestination[], _: unknown, command: Command) => {
+      for (const option of ['endpoint', 'tunnel', 'cluster']) {
+        if (command.getOptionValueSourceWithGlobals(option) !== 'cli') continue;
+        throw new UsageError(
+          `setup reaches its hosts with ssh and your ssh_config, so it takes no --${option}`,
+        );
+      }
+      const { tunnel: _tunnel, ...options } = command.optsWithGlobals<Options>();
+      const scratch = mkdtempSync(join(tmpdir(), 'muster-'));
+      const socket = (i: number) => (process.platform === 'win32' ? null : join(scratch, `${i}`));
+      const hosts = destinations.map((each, i) => new SshHost(each, options, socket(i)));
+      try {
+        const own =
+          options.package === undefined &&
+          ownPackage(scratch, (line) => context.terminal.print(line));
+        const first = await connectAll(context, hosts);
+        const source = own || (await givenPackage(options.package ?? '', first));
+        await setUpHosts(context, hosts, source, { install: [], ...options });
+      } finally {
+        context.terminal.progress(null);
+        for (const host of hosts) host.close();
+        rmSync(scratch, { recursive: true, force: true });
+      }
+    });
+}
+
+/** Connects to one host after the other, because ssh may ask questions. Returns the first. */
+async function connectAll(
+  { terminal }: CommandContext,
+  hosts: readonly SshHost[],
+): Promise<SshHost> {
+  const failures: HostError[] = [];
+  for (const host of hosts) {
+    terminal.printError(`Connecting to ${host.destination.shown}`);
+    try {
+      await host.connect();
+      await host.read('true');
+    } catch (error) {
+      if (!(error instanceof HostError)) throw error;
+      failures.push(error);
+    }
+  }
+  if (failures.length === 0 && hosts[0] !== undefined) return hosts[0];
+  const isUnreachable = failures.some(({ status }) => status === 255);
+  const message = ['nothing was changed', ...failures.map(messageOf)].join('\n  ');
+  throw new ExitStatusError(isUnreachable ? exitStatus.unreachable : exitStatus.failed, message);
+}
+
+/** ssh puts the names into the shell commands of a user's ssh_config, such as `ProxyCommand`. */
+function addHost(text: string, before: readonly SshDestination[] = []): SshDestination[] {
+  const destination = parseSshDestination(text);
+  if ([destination.host, destination.user ?? 'root'].every((name) => /^[\w:][\w.:-]*$/.test(name)))
+    return [...before, destination];
+  throw new InvalidArgumentError('It must be [user@]host[:port].');
+}
+
+/** For apt, a name that ends with a dash asks for a removal. */
+function addPackages(text: string, before: readonly string[] = []): string[] {
+  const names = text.split(/[, ]+/);
+  if (names.every((name) => /^[a-z\d][a-z\d+.-]*[a-z\d+]$/.test(name)))
+    return [...before, ...names];
+  throw new InvalidArgumentError('It must be names of Debian packages, such as nodejs,podman.');
+}

@@ -1,0 +1,134 @@
+import { addressCandidates, chooseFirstServer, planHosts } from './plan.ts';
+import type { ClusterFacts, SetupWishes } from './plan.ts';
+import type { HostFacts, Role } from './probe.ts';
+
+const idOf = (name: string): string => Buffer.from(name).toString('hex').padEnd(32, '0');
+const addressOf = (name: string): string => `203.0.113.${name.charCodeAt(0)}`;
+
+function fresh(shown: string, changes: Partial<HostFacts> = {}): HostFacts {
+  return {
+    shown,
+    id: idOf(shown),
+    system: 'Debian 13',
+    architecture: 'amd64',
+    addresses: [addressOf(shown)],
+    muster: 'missing',
+    missing: ['haproxy', 'nodejs'],
+    isMusterdActive: false,
+    isUpgrading: false,
+    pending: null,
+    member: null,
+    ...changes,
+  };
+}
+
+function member(shown: string, role: Role, changes: Partial<HostFacts> = {}, cluster = 'x') {
+  const own = { role, address: addressOf(shown), etcd: null, cluster };
+  return fresh(shown, {
+    muster: 'same',
+    missing: [],
+    isMusterdActive: true,
+    member: own,
+    ...changes,
+  });
+}
+
+const clusterOf = (servers: string, present = servers): ClusterFacts => ({
+  servers: Array.from(servers, (name) => ({ machine: idOf(name), name, address: addressOf(name) })),
+  present: Array.from(present, (hostname) => ({ id: idOf(hostname), hostname })),
+});
+
+function plan(hosts: HostFacts[], changes: Partial<SetupWishes> = {}, cluster = clusterOf('')) {
+  const wishes = { install: ['nodejs'], architectures: ['amd64'], logins: new Map(), ...changes };
+  return planHosts(hosts, chooseFirstServer(hosts, wishes), cluster, wishes);
+}
+
+const steps = (...args: Parameters<typeof plan>): string =>
+  plan(...args)
+    .map(({ role, step }) => `${role}:${step}`)
+    .join(' ');
+const logins = new Map([['prod', 'x']]);
+const begun = { pending: { step: 'init', address: addressOf('b') } } as const;
+
+test('new hosts become servers until there are three', () => {
+  const hosts = Array.from('abcd', (name) => fresh(name));
+  expect(steps(hosts)).toBe('server:init server:join server:join worker:join');
+  expect(steps(hosts, { role: 'worker' })).toBe('server:init worker:join worker:join worker:join');
+});
+
+test('the servers that are not named count too, and members keep their roles', () => {
+  const hosts = [member('a', 'server'), member('w', 'worker'), fresh('d'), fresh('e')];
+  expect(steps(hosts, {}, clusterOf('ab'))).toBe('server:null worker:null server:join worker:join');
+  expect(steps(hosts, { role: 'server' }, clusterOf('abc'))).toMatch(
+    /worker:null server:join server/,
+  );
+});
+
+test('an interrupted run goes on with the same first server and roles, in any order', () => {
+  expect(steps([fresh('a'), fresh('b', begun)])).toBe('server:join server:init');
+  const joining = fresh('c', { pending: { step: 'worker' } });
+  expect(steps([joining, member('b', 'server', begun)])).toBe('worker:join server:init');
+});
+
+test('a reinstalled first host takes its old place', () => {
+  const again = fresh('a', { id: idOf('new') });
+  const hosts = [again, member('b', 'server'), fresh('d')];
+  expect(plan(hosts, { logins }, clusterOf('abc', 'bc'))).toMatchObject([
+    { role: 'server', step: 'join', replaces: idOf('a') },
+    { step: null },
+    { role: 'worker', replaces: null },
+  ]);
+});
+
+test('members get only the packages of --install, and only a newer muster', () => {
+  const missing = ['haproxy', 'nodejs'];
+  const hosts = [
+    member('a', 'server', { missing, muster: 'older' }),
+    member('b', 'server', { muster: 'newer' }),
+  ];
+  expect(plan(hosts)).toMatchObject([
+    { packages: ['nodejs'], installsMuster: true },
+    { packages: [], installsMuster: false },
+  ]);
+});
+
+test.each<[string, HostFacts[], Partial<SetupWishes>?]>([
+  ['a and b have the same machine ID', [fresh('a'), fresh('b', { id: idOf('a') })]],
+  ['d has the machine ID of b', [member('a', 'server'), fresh('d', { id: idOf('b') })]],
+  ['d has the machine ID of the server c', [member('a', 'server'), fresh('d', { id: idOf('c') })]],
+  ['b is in another cluster than a', [member('a', 'server'), member('b', 'server', {}, 'y')]],
+  [
+    'b is in another cluster: leave it out',
+    [fresh('d'), member('b', 'server', {}, 'y')],
+    { logins },
+  ],
+  ['than your login prod', [member('a', 'server', {}, 'y')], { logins, name: 'prod' }],
+  ['but you are logged in to prod', [fresh('d')], { logins }],
+  ['but you are logged in to prod', [fresh('d')], { logins, name: 'prod' }],
+  ['d has begun to join', [fresh('d', { pending: { step: 'server' } })]],
+  ['name a server of its cluster', [member('w', 'worker'), fresh('d')]],
+  ['a has a newer muster', [member('a', 'server', { muster: 'newer' }), fresh('d')]],
+  ['d has the processor arm64', [fresh('d', { architecture: 'arm64' })]],
+  ['d has no apt', [fresh('d', { architecture: '' })]],
+  ['d has a damaged membership', [fresh('d', { member: 'damaged' })]],
+  ['d runs a musterd', [fresh('d', { isMusterdActive: true })]],
+])('setup refuses: %s', (message, hosts, wishes = {}) => {
+  expect(() => plan(hosts, wishes, clusterOf('abc', 'ab'))).toThrow(message);
+});
+
+test('an upgrade whose musterd has not come back is not finished', () => {
+  expect(plan([member('a', 'server', { isUpgrading: true })])).toMatchObject([
+    { installsMuster: true },
+  ]);
+});
+
+test('a new name allows another cluster', () => {
+  expect(steps([fresh('d')], { logins, name: 'staging' })).toBe('server:init');
+});
+
+test("a private address comes first, unless it is that of a bridge or there's no other host", () => {
+  const a = fresh('a', { addresses: ['203.0.113.1', '172.17.0.1', '10.0.0.1'] });
+  const b = fresh('b', { addresses: ['203.0.113.2', '172.17.0.1'] });
+  expect(addressCandidates(a, [a, b])).toEqual(['10.0.0.1', '203.0.113.1']);
+  expect(addressCandidates(a, [a])[0]).toBe('203.0.113.1');
+});

@@ -1,0 +1,214 @@
+import { groupBy, isPublicAddress } from '@muster/core';
+import { CommandFailedError } from '../args/errors.ts';
+import type { HostFacts, Member, Role } from './probe.ts';
+
+export interface SetupWishes {
+  /** The Debian packages of `--install`. */
+  readonly install: readonly string[];
+  readonly role?: Role | undefined;
+  readonly name?: string | undefined;
+  /** The processors for which there is a package. */
+  readonly architectures: readonly string[];
+  /** Maps the name of each login on this computer to the fingerprint of its cluster. */
+  readonly logins: ReadonlyMap<string, string>;
+}
+
+/** The machines that the cluster has already, also those that the user has not named. */
+export interface ClusterFacts {
+  readonly servers: readonly {
+    readonly machine: string | null;
+    readonly name: string;
+    readonly address: string;
+  }[];
+  readonly present: readonly { readonly id: string; readonly hostname: string }[];
+}
+
+export interface HostPlan extends HostFacts {
+  readonly role: Role;
+  /** The ID of the lost server whose address the host has, and whose place it takes. */
+  readonly replaces: string | null;
+  readonly installsMuster: boolean;
+  /** The Debian packages to install. */
+  readonly packages: readonly string[];
+  readonly step: 'init' | 'join' | null;
+}
+
+/** Each new machine gets the programs for the proxy and the firewall. */
+export const basePackages = ['haproxy', 'nftables'];
+
+export function memberOf({ member }: HostFacts): Member | null {
+  return member === 'damaged' ? null : member;
+}
+
+/**
+ * Returns the server on which commands of the cluster run, or the host that will start the cluster.
+ * @throws {CommandFailedError} with all reasons why setup must not begin
+ */
+export function chooseFirstServer<T extends HostFacts>(
+  hosts: readonly T[],
+  wishes: SetupWishes,
+): T {
+  const members = hosts.filter((host) => memberOf(host) !== null);
+  const begun = hosts.find(({ pending }) => pending?.step === 'init');
+  const servers = members.filter((host) => memberOf(host)?.role === 'server');
+  const first =
+    members.length === 0
+      ? (begun ?? hosts[0])
+      : (servers.find((host) => host === begun) ??
+        servers.find(({ isMusterdActive }) => isMusterdActive) ??
+        servers[0]);
+  refuseIfAny([
+    ...hosts.flatMap((host) => hostProblems(host, wishes).map((text) => `${host.shown} ${text}`)),
+    ...[...groupBy(hosts, ({ id }) => id)]
+      .filter(([id, same]) => id !== '' && same.length > 1)
+      .map(([, same]) => `${names(same)} have the same machine ID: ${newIdRemedy}`),
+    ...(members.length === 0 ? foundingProblems(hosts, wishes) : memberProblems(hosts, wishes)),
+  ]);
+  return (
+    first ?? refuse([`${names(members)}: this is no server, so name a server of its cluster too`])
+  );
+}
+
+const newIdRemedy =
+  'name each machine once, and on a copy remove /etc/machine-id and /var/lib/dbus/machine-id, run systemd-machine-id-setup, and reboot';
+
+function hostProblems(host: HostFacts, { architectures }: SetupWishes): string[] {
+  const { architecture, member, muster } = host;
+  if (architecture === '')
+    return ['has no apt or does not run systemd: install muster there by hand'];
+  if (!architectures.includes(architecture))
+    return [
+      `has the processor ${architecture}, but the package is for ${architectures.join(' or ')}`,
+    ];
+  if (!/^[\da-f]{32}$/.test(host.id))
+    return ['has no machine ID: run systemd-machine-id-setup there'];
+  if (member === 'damaged')
+    return ['has a damaged membership: run "musterctl leave --force" there'];
+  if (member === null && host.isMusterdActive && host.pending === null)
+    return ['runs a musterd that init or join has not set up: stop it, or leave this host out'];
+  if (member !== null && muster === 'missing')
+    return ["is a member, but has not installed muster's .deb: leave this host out"];
+  return [];
+}
+
+/** A host that looks new may have been reinstalled, or be meant for a cluster that exists. */
+function foundingProblems(hosts: readonly HostFacts[], { name, logins }: SetupWishes): string[] {
+  const joining = hosts.filter(({ pending }) => pending !== null && pending.step !== 'init');
+  if (joining.length > 0)
+    return [`${names(joining)} has begun to join a cluster: name a server of that cluster too`];
+  const known = [...logins.keys()].filter((each) => each === (name ?? each));
+  if (known.length === 0) return [];
+  return [
+    `none of these hosts is in a cluster, but you are logged in to ${known.join(', ')}: to add them, name one of its servers too; for another cluster, give a new --name`,
+  ];
+}
+
+function memberProblems(hosts: readonly HostFacts[], { name, logins }: SetupWishes): string[] {
+  const members = hosts.filter((host) => memberOf(host) !== null);
+  const clusters = [...groupBy(members, (host) => memberOf(host)?.cluster ?? '')];
+  const remedy = 'leave it out, or run "musterctl leave" there';
+  const [[cluster, own] = ['', []], ...others] = clusters;
+  if (others.length > 0)
+    return others.map(
+      ([, same]) => `${names(same)} is in another cluster than ${names(own)}: ${remedy}`,
+    );
+  if ((logins.get(name ?? '') ?? cluster) !== cluster)
+    return [`${names(own)} is in another cluster than your login ${name}: ${remedy}`];
+  const isMeant =
+    hosts[0] === members[0] ||
+    members.some(({ pending }) => pending !== null) ||
+    [...logins].some(([each, fingerprint]) => fingerprint === cluster && each === (name ?? each));
+  if (!isMeant)
+    return [
+      `${names(own)} is in another cluster: ${remedy}; to add the other hosts to it, name it first`,
+    ];
+  const newer = members.filter(({ muster }) => muster === 'newer');
+  return newer.length > 0 && members.length < hosts.length
+    ? [`${names(newer)} has a newer muster than the new hosts would get: upgrade musterctl`]
+    : [];
+}
+
+/** Decides what happens on each host. @throws {CommandFailedError} */
+export function planHosts<T extends HostFacts>(
+  hosts: readonly T[],
+  first: HostFacts,
+  cluster: ClusterFacts,
+  wishes: SetupWishes,
+): (T & HostPlan)[] {
+  const isNew = (host: HostFacts): boolean => host.member === null && host.pending === null;
+  refuseIfAny(hosts.filter(isNew).flatMap((host) => clashes(host, cluster)));
+  const founds = first.member === null || first.pending?.step === 'init';
+  const begunRole = ({ pending }: HostFacts): Role | null =>
+    pending === null || pending.step === 'init' ? null : pending.step;
+  const servers = new Set([
+    first.id,
+    ...cluster.servers.map(({ machine, address }) => machine ?? address),
+    ...hosts
+      .filter((host) => (memberOf(host)?.role ?? begunRole(host)) === 'server')
+      .map(({ id }) => id),
+  ]);
+  // A cluster on an external etcd has no workers.
+  const wanted = wishes.role ?? (memberOf(first)?.etcd ? 'server' : null);
+  return hosts.map((facts) => {
+    const member = memberOf(facts);
+    const old =
+      member === null
+        ? cluster.servers.find(({ address }) => facts.addresses.includes(address))
+        : undefined;
+    if (old !== undefined) servers.delete(old.machine ?? old.address);
+    const next =
+      old !== undefined || servers.has(facts.id)
+        ? 'server'
+        : (wanted ?? (servers.size < 3 ? 'server' : 'worker'));
+    const role = member?.role ?? begunRole(facts) ?? next;
+    if (role === 'server') servers.add(facts.id);
+    const joins = member === null || begunRole(facts) !== null;
+    return {
+      ...facts,
+      role,
+      replaces: old?.machine === facts.id ? null : (old?.machine ?? null),
+      installsMuster: facts.muster !== 'newer' && (facts.muster !== 'same' || facts.isUpgrading),
+      packages: facts.missing.filter((name) => member === null || wishes.install.includes(name)),
+      step: facts === first && founds ? 'init' : joins ? 'join' : null,
+    };
+  });
+}
+
+function clashes(
+  { shown, id, addresses }: HostFacts,
+  { servers, present }: ClusterFacts,
+): string[] {
+  const twin = present.find((machine) => machine.id === id);
+  if (twin !== undefined)
+    return [`${shown} has the machine ID of ${twin.hostname}: ${newIdRemedy}`];
+  const isPresent = (machine: string | null): boolean =>
+    present.some((each) => each.id === machine);
+  return servers.flatMap(({ machine, name, address }) => {
+    if (machine === id)
+      return `${shown} has the machine ID of the server ${name}, but not its data: run "musterctl machine forget ${id}" first`;
+    const isTaken = addresses.includes(address) && isPresent(machine);
+    return isTaken ? `${shown} has the address ${address} of the running server ${name}` : [];
+  });
+}
+
+/** Lists the addresses at which the first server could listen, private ones first. */
+export function addressCandidates(first: HostFacts, hosts: readonly HostFacts[]): string[] {
+  const others = hosts.filter(({ id }) => id !== first.id).flatMap(({ addresses }) => addresses);
+  // An address that several hosts have belongs to a bridge for containers.
+  const own = first.addresses.filter((address) => !others.includes(address));
+  // No other host can show that a private address is of any use.
+  if (hosts.length === 1) return own;
+  return own.toSorted((a, b) => Number(isPublicAddress(a)) - Number(isPublicAddress(b)));
+}
+
+function names(hosts: readonly HostFacts[]): string {
+  return hosts.map(({ shown }) => shown).join(' and ');
+}
+
+function refuseIfAny(problems: readonly string[]): void {
+  if (problems.length > 0) refuse(problems);
+}
+
+export function refuse(problems: readonly string[]): never {
+  throw new CommandFailedError(['nothing was changed', ...problems].join('\n  '));
+}
