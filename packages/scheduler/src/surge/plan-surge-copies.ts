@@ -107,7 +107,9 @@ function isObsolete(input: SurgeInput, surge: string): boolean {
   if (standsInForInstance(input, unit)) return false;
   const own = [...(addresses.get(surge)?.values() ?? [])];
   const isHealthy = own.some(({ isUp }) => isUp) || isAboutToServe(model, surge);
-  if (!isHealthy && !own.some(({ isFailing }) => isFailing === true)) return true;
+  // A copy on a lost machine may still run, and be the only one that serves when the machine returns.
+  const isLost = model.absent.has(holderOf(model.snapshot, surge)?.machine ?? '');
+  if (!isHealthy && !isLost && !own.some(({ isFailing }) => isFailing === true)) return true;
   if (staleProxyRoutesReason(model) !== null) return false;
   if (outlastsItsUpdate(model, unit)) return takesRoomOfInstance(input, name);
   // An unhealthy instance is as good as an unhealthy surge copy.
