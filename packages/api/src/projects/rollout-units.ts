@@ -37,6 +37,8 @@ export type RolloutUnitProgress = RolloutBody['units'][number] & {
   readonly isUnderWay: boolean;
 };
 
+const movesReason = 'it moves to another machine';
+
 /** Returns the progress of each unit of a rollout, from the `unitProgress` that the leader uses. */
 export function rolloutProgressByUnit(
   stored: ClusterSnapshot,
@@ -153,8 +155,9 @@ export function progressOfChangedUnits(
   const rows = units.map((unit) => {
     const row = { unit: unit.name, to: unit.desiredState, ...unitProgress(snapshot, unit) };
     // A moving unit is not failed yet, because the leader tries the next machine after a failure.
-    if (!moving.has(unit.name) || row.state === 'done') return row;
-    return { ...row, state: 'changing' as const, reason: 'it moves to another machine' };
+    // One that has left its machine is blocked like any other if no machine takes it any more.
+    if (!moving.has(unit.name) || row.state === 'done' || row.state === 'unplaced') return row;
+    return { ...row, state: 'changing' as const, reason: movesReason };
   });
   const names = rows.filter(({ state }) => state === 'waiting').map(({ unit }) => unit);
   const waiting = names.length === 0 ? null : explainer.waiting(snapshot, names);
@@ -170,7 +173,8 @@ export function progressOfChangedUnits(
     if (state !== 'unplaced') return { ...row, state, isUnderWay: state === 'changing' };
     const reason = refused.get(row.unit);
     if (reason !== undefined) return { ...row, state: 'blocked', reason, isUnderWay: false };
-    return { ...row, state: 'changing', reason: 'it has no machine yet', isUnderWay: true };
+    const why = moving.has(row.unit) ? movesReason : 'it has no machine yet';
+    return { ...row, state: 'changing', reason: why, isUnderWay: true };
   });
 }
 

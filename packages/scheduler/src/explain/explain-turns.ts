@@ -19,7 +19,7 @@ interface Situation {
   readonly model: Model;
   readonly outcome: () => DryRun;
   readonly budget: DisruptionBudget;
-  /** Units whose move has begun. */
+  /** Units whose move has begun and can go on. */
   readonly moving: ReadonlySet<string>;
   /** The turns that the leader is about to give. */
   readonly turns: ReadonlySet<CopyKey>;
@@ -38,19 +38,20 @@ export function explainTurnWaits(
     (name) => model.pending.has(name) || model.credentials.outdated.has(name),
   );
   if (waiting.length === 0) return new Map();
-  const moving = unitsBetweenMachines(model);
+  const activeMoves = unitsBetweenMachines(model);
   const turns = new Set<CopyKey>();
   // Only the leader knows how long a unit has been up, so assume that the time has passed.
   const isAvailable = (name: string, machine: string): boolean =>
     hasReachedDesiredState(model, name, machine);
   const blockers = findTurnBlockers({
     model,
-    activeMoves: moving,
+    activeMoves,
     turns,
     isAvailable,
     disrupted: new Set(),
   });
   const budget = disruptionBudget(model, 'forecast');
+  const moving = new Set([...activeMoves].filter((name) => !isStranded(model, name, outcome)));
   const situation = { model, outcome, moving, turns, budget };
   // The units of a group share one blocker object, so each is explained only once.
   const evaluated = new Map<TurnBlocker, WaitReason>();
@@ -73,6 +74,11 @@ function unitsBetweenMachines({ snapshot }: Model): ReadonlySet<string> {
       ),
     ),
   );
+}
+
+/** Whether a moving unit has left its machine, and no machine takes it any more. */
+function isStranded({ snapshot }: Model, name: string, outcome: () => DryRun): boolean {
+  return !snapshot.assignments.has(name) && outcome().unplaced.has(name);
 }
 
 function explainBlocker(situation: Situation, blocker: TurnBlocker): WaitReason {
