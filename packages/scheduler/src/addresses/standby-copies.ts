@@ -15,7 +15,7 @@ import {
   isSurgeCopyServing,
   surgeVersionOf,
 } from '../rolling-updates/blue-green.ts';
-import { workloadOf } from '../model/workload.ts';
+import { instancesOf, removalOf, workloadOf } from '../model/workload.ts';
 import { holderOf, isRunning, reportedState } from '../hosts/unit-status.ts';
 import { addressOf } from '../model/copy-address.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
@@ -29,6 +29,8 @@ export class StandbyMarker {
   readonly #model: Model;
   /** The result of `servingVersions` for each template or unit. */
   readonly #serving = new Map<string, ReadonlySet<string>>();
+  /** Whether any instance is in a blue-green update, for each template with pruned instances. */
+  readonly #updating = new Map<string, boolean>();
 
   constructor(model: Model) {
     this.#model = model;
@@ -36,8 +38,7 @@ export class StandbyMarker {
 
   mark({ isStandby: _before, ...address }: CopyAddressFields): CopyAddressFields {
     const { unit, routes } = address;
-    const { snapshot } = this.#model;
-    if (routes === undefined || !isInBlueGreenUpdate(snapshot, unit)) return address;
+    if (routes === undefined || !this.#takesPart(unit)) return address;
     const group = templateOrName(withoutSurgePrefix(unit));
     const serving = this.#serving.get(group) ?? servingVersions(this.#model, group);
     this.#serving.set(group, serving);
@@ -45,6 +46,23 @@ export class StandbyMarker {
     const { running, assigned } = versionsOf(this.#model, address);
     const serves = serving.has(running) && serving.has(assigned);
     return serves ? address : { ...address, isStandby: true };
+  }
+
+  /**
+   * A pruned instance takes part whenever another one does. An undo can end the update that added
+   * it, and it has to lose its requests in the same step in which the others get theirs back.
+   */
+  #takesPart(name: string): boolean {
+    const { snapshot } = this.#model;
+    if (isInBlueGreenUpdate(snapshot, name)) return true;
+    const unit = snapshot.units.get(name);
+    if (unit === undefined || removalOf(snapshot, unit) === 'never') return false;
+    const group = templateOrName(name);
+    const isUpdating =
+      this.#updating.get(group) ??
+      instancesOf(this.#model, group).some((each) => isInBlueGreenUpdate(snapshot, each));
+    this.#updating.set(group, isUpdating);
+    return isUpdating;
   }
 }
 

@@ -16,6 +16,7 @@ test.each([
   { seed: 10118, scenario: 'rollouts', what: 'the machine of all surge copies is lost and returns' },
   { seed: 10193, scenario: 'rollouts', what: 'a lost surge copy whose instance gets a bad version' },
   { seed: 10143, scenario: 'rollouts', what: 'a drain takes the last machine from a moving worker' },
+  { seed: 10203, scenario: 'rollouts', what: 'going back prunes an instance that the update has added' },
   { seed: 78, scenario: 'blue-green', what: 'two versions that are both on standby' },
   { seed: 1017, scenario: 'blue-green', what: 'a surge copy that starts after a boot' },
   { seed: 1038, scenario: 'blue-green', what: 'a surge copy whose address is not published yet' },
