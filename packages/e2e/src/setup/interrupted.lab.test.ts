@@ -41,7 +41,7 @@ test('setup can be killed at each step, and ends in the same state', async () =>
   while (ran.status === null) ran = await laptop.try(setup, isNewStep);
   expect(ran).toMatchObject({ status: 0 });
   expect([...killedAt].join('\n')).toMatch(
-    /sending[^]*installing[^]*creating[^]*firewall[^]*joining[^]*Logged[^]*proxy/,
+    /sending[^]*installing[^]*creating[^]*firewall[^]*joining[^]*proxy[^]*Logged/,
   );
   expect(await laptop.sh('musterctl cluster')).toContain('firewall=on');
   const holders = await laptop.sh('musterctl certificate list');
