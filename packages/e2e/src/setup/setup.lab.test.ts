@@ -35,6 +35,9 @@ test('hosts that are unreachable or have the same ID are named before anything c
 });
 
 test('three commands lead to a page over HTTPS', async () => {
+  // With a second address, which the others do not reach, setup has to choose.
+  const network = `--net=/proc/${(await lab.machine(1)).pid}/ns/net`;
+  await lab.net('nsenter', network, 'ip', 'address', 'add', '192.168.78.1/24', 'dev', 'eth0');
   expect(await laptop.sh(`${setup} --yes`)).not.toMatch(/muster1_|through ssh/);
   await laptop.sh(`mkdir notes; cd notes; git init -q . || true; echo '{}' >package.json
     echo 'require("http").createServer((_, res) => res.end("Notes")).listen(process.env.PORT)' >index.js
