@@ -4,8 +4,8 @@ import { costOf } from '../cost.ts';
 import type { Cost } from '../cost.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 
-/** Time before the measurement, for the last reports of the agents and for garbage collection. */
-const settleMs = 20_000;
+/** The last change leads to an automatic backup within 30 s, which its server reports 10 s later. */
+const settleMs = 45_000;
 
 /** Measures what the leader and etcd consume while there are no requests. */
 export async function atRest(cluster: SimulatedCluster, forMs: number): Promise<Cost> {
