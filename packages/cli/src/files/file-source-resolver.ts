@@ -19,7 +19,7 @@ import {
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { FileLocation } from '../directory/problems.ts';
-import { findForeignProgram } from './foreign-programs.ts';
+import { findForeignPrograms } from './foreign-programs.ts';
 import { displayPath, MissingSourceError, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';
 import { manifestOf } from './read-bundle.ts';
@@ -112,11 +112,11 @@ export class FileSourceResolver {
       () => [],
     );
     const wanted = source.architecture === null ? await this.#architectures : [source.architecture];
-    const found = findForeignProgram(programs, wanted);
-    if (found === undefined) return;
     const target = ['Linux', wanted.join(' or ')].filter(Boolean).join(' on ');
-    const text = `${displayPath(label, found.path)} was built for ${found.platform}, and cannot run on the machines: build or install it for ${target}`;
-    this.#findings.warn(option, text);
+    for (const { path, platform } of findForeignPrograms(programs, wanted).slice(0, 5)) {
+      const text = `${displayPath(label, path)} was built for ${platform}, and cannot run on the machines: build or install it for ${target}`;
+      this.#findings.warn(option, text);
+    }
   }
 
   #checkAssets(file: PlacedFile, source: FileSource, { manifest, label }: LocalBundle): void {

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { findForeignProgram, platformOf } from './foreign-programs.ts';
+import { findForeignPrograms, platformOf } from './foreign-programs.ts';
 
 const header = (hex: string): Buffer => Buffer.from(hex.padEnd(40, '0'), 'hex');
 const program = { path: 'app', isExecutable: true };
@@ -27,5 +27,5 @@ test.each([
     const [path = '', platform = ''] = each.split(':');
     return { path, platform };
   });
-  expect(findForeignProgram(programs, ['x86-64'])?.path).toBe(expected);
+  expect(findForeignPrograms(programs, ['x86-64'])[0]?.path).toBe(expected);
 });

@@ -30,13 +30,13 @@ export function platformOf(
 }
 
 /**
- * Returns a program that none of these processors can run. A library that brings builds for several
+ * Returns the programs that none of these processors can run. A library that brings builds for several
  * platforms counts only if none of them fits, and so does the rest of the bundle.
  */
-export function findForeignProgram(
+export function findForeignPrograms(
   programs: readonly ProgramFile[],
   architectures: readonly string[],
-): ProgramFile | undefined {
+): ProgramFile[] {
   const libraryOf = ({ path }: ProgramFile): string =>
     /^.*(?:node_modules|site-packages)\/[^/]+/.exec(path)?.[0].replace(/^.*node_modules\//, '') ??
     '';
@@ -44,5 +44,5 @@ export function findForeignProgram(
   const groups = [...groupBy(programs, libraryOf)].filter(([library]) => library !== 'fsevents');
   const fits = ({ platform }: ProgramFile): boolean =>
     platform !== 'macOS' && (architectures.length === 0 || architectures.includes(platform));
-  return groups.find(([, group]) => !group.some(fits))?.[1][0];
+  return groups.flatMap(([, group]) => (group.some(fits) ? [] : group));
 }

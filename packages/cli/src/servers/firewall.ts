@@ -73,6 +73,7 @@ function portTable({ units }: FirewallBody, heading: string): string[] {
   const rows = units.map(({ unit, closed, open }) =>
     [unit, closed.join(' ') || '-', open.join(' ') || '-'].map(escapeControls),
   );
-  const note = "PublicPorts= in a unit keeps a port open. ssh's port always stays open.";
+  const note =
+    "etcd's port 7452 is closed too, and ssh's port never is. PublicPorts= keeps a port open.";
   return [...formatTable(['UNIT', heading, 'OPEN'], rows, false), note];
 }

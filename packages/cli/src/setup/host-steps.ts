@@ -27,7 +27,9 @@ new=; for name in haproxy caddy nginx apache2; do systemctl cat $name.service >/
 trap 'for name in $new; do systemctl disable --now $name.service >/dev/null 2>&1 || true; done; rm -rf ${workDirectory}' EXIT
 [ -z "$(ls -A /var/lib/dpkg/updates)" ] || dpkg --configure --force-confold -a || true
 # On a new server, cloud-init may still hold the lock of the package lists.
-for _ in {1..12}; do apt-get -q update && break; sleep 5; done
+for _ in {1..12}; do apt-get -qq update && break; sleep 5; done
+apt=(apt-get -y --no-remove -o DPkg::Lock::Timeout=600 -o APT::Cmd::Pattern-Only=true -o Dpkg::Options::=--force-confold)
+"\${apt[@]}" -qq --simulate install -- "$@" >/dev/null
 if [ -n "$version" ]; then
   cd ${workDirectory}
   if [ -e source.tgz ]; then
@@ -36,7 +38,7 @@ if [ -n "$version" ]; then
   fi
   set -- "$@" ./muster.deb
 fi
-apt-get -qy --no-remove -o DPkg::Lock::Timeout=600 -o APT::Cmd::Pattern-Only=true -o Dpkg::Options::=--force-confold install -- "$@"`;
+"\${apt[@]}" -q install -- "$@"`;
 
 /** If the cluster has seen the old musterd, this waits until it sees the new one. */
 const upgradeScript = `
@@ -79,7 +81,7 @@ export async function installOn(
     .catch((error: unknown) => {
       if (!(error instanceof HostError) || error.status !== missingEtcdStatus) throw error;
       throw new CommandFailedError(
-        `${error.message}\n  No mirror of this host has the etcd that muster is tested with. Name one in DEBIAN_MIRROR, or use --package. --debian-etcd takes that of Debian 13, which has more known security holes.`,
+        `${host.destination.shown}: no mirror gave the etcd that muster is tested with. Name one in DEBIAN_MIRROR, or use --package. --debian-etcd takes that of Debian 13, which has more known security holes.`,
       );
     });
 }

@@ -109,6 +109,7 @@ test.each<[string, HostFacts[], Partial<SetupWishes>?]>([
   ['name a server of its cluster', [member('w', 'worker'), fresh('d')]],
   ['a has a newer muster', [member('a', 'server', { muster: 'newer' }), fresh('d')]],
   ['d has the processor arm64', [fresh('d', { architecture: 'arm64' })]],
+  ['a is a member whose musterd does not run', [member('a', 'server', { isMusterdActive: false })]],
   ['d has no apt', [fresh('d', { architecture: '' })]],
   ['d has a damaged membership', [fresh('d', { member: 'damaged' })]],
   ['d runs a musterd', [fresh('d', { isMusterdActive: true })]],

@@ -54,9 +54,7 @@ export function chooseFirstServer<T extends HostFacts>(
   const first =
     members.length === 0
       ? (begun ?? hosts[0])
-      : (servers.find((host) => host === begun) ??
-        servers.find(({ isMusterdActive }) => isMusterdActive) ??
-        servers[0]);
+      : (servers.find((host) => host === begun) ?? servers[0]);
   refuseIfAny([
     ...hosts.flatMap((host) => hostProblems(host, wishes).map((text) => `${host.shown} ${text}`)),
     ...[...groupBy(hosts, ({ id }) => id)]
@@ -88,6 +86,8 @@ function hostProblems(host: HostFacts, { architectures }: SetupWishes): string[]
     return ['runs a musterd that init or join has not set up: stop it, or leave this host out'];
   if (member !== null && muster === 'missing')
     return ["is a member, but has not installed muster's .deb: leave this host out"];
+  if (member !== null && !host.isMusterdActive && host.pending === null && !host.isUpgrading)
+    return ['is a member whose musterd does not run: start it, or leave this host out'];
   return [];
 }
 
@@ -99,7 +99,7 @@ function foundingProblems(hosts: readonly HostFacts[], { name, logins }: SetupWi
   const known = [...logins.keys()].filter((each) => each === (name ?? each));
   if (known.length === 0) return [];
   return [
-    `none of these hosts is in a cluster, but you are logged in to ${known.join(', ')}: to add them, name one of its servers too; for another cluster, give a new --name`,
+    `none of these hosts is in a cluster, but you are logged in to ${known.join(', ')}: to add them, name one of its servers too; for another cluster, give a new --name; if that cluster is gone, remove its folder in ~/.config/muster/clusters`,
   ];
 }
 

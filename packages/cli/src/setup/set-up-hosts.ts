@@ -146,15 +146,16 @@ async function chooseAddress(
   facts: Setup['first'],
   { address }: SetupOptions,
 ): Promise<string> {
-  const member = memberOf(facts);
   const begun = facts.pending?.step === 'init' ? facts.pending.address : undefined;
-  const fixed = member?.address ?? begun ?? address;
-  if (address !== undefined && member === null && !facts.addresses.includes(address))
-    throw new UsageError(`--address must be one of ${facts.shown}: ${facts.addresses.join(', ')}`);
-  if (begun !== undefined && (address ?? begun) !== begun)
+  const fixed = memberOf(facts)?.address ?? begun ?? address;
+  if (address !== undefined && address !== fixed)
     refuse([
-      `${facts.shown} has begun a cluster at ${begun}: to start over, run "musterctl leave --force" there`,
+      `${facts.shown} has a cluster at ${fixed}: leave out --address, or run "musterctl leave --force" there to start over`,
     ]);
+  if (address !== undefined && !facts.addresses.includes(address))
+    throw new UsageError(
+      `--address ${address} is no address of ${facts.shown}, which has ${facts.addresses.join(', ')}`,
+    );
   const candidates = fixed === undefined ? addressCandidates(facts, hosts) : [fixed];
   const joining = hosts.filter(({ step }) => step === 'join');
   const reached = await reachableAddresses(

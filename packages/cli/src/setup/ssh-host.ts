@@ -114,7 +114,10 @@ export class SshHost implements Host {
       reason += '; setup needs root, or sudo without a password';
     else if (status !== 255) {
       const lines = `${own}${errors}`.trim().split('\n').slice(-12).map(printable);
-      reason = lines.length === 1 ? lines.join() || reason : ['', ...lines].join('\n  ');
+      reason =
+        lines.length === 1
+          ? lines.join() || reason
+          : ['a step has failed, after this output:', ...lines].join('\n  ');
     }
     throw new HostError(`${this.destination.shown}: ${reason}`, status ?? null);
   }

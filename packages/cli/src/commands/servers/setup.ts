@@ -33,7 +33,7 @@ export function addSetupCommand(program: Command, context: CommandContext): void
     .addOption(
       new Option(
         '--role <role>',
-        'the role of new hosts (default: servers until there are three)',
+        'the role of hosts that join (default: servers until there are three)',
       ).choices(['server', 'worker']),
     )
     .option('--name <name>', 'the name of the cluster on this computer', parseClusterName)
@@ -91,6 +91,7 @@ async function connectAll(
 
 /** ssh puts the names into the shell commands of a user's ssh_config, such as `ProxyCommand`. */
 function addHost(text: string, before: readonly SshDestination[] = []): SshDestination[] {
+  if (before.some(({ shown }) => shown === text)) return [...before];
   const destination = parseSshDestination(text);
   if ([destination.host, destination.user ?? 'root'].every((name) => /^[\w:][\w.:-]*$/.test(name)))
     return [...before, destination];
