@@ -113,12 +113,17 @@ function intendedVersions(
     .flatMap(({ name }) => surgeVersionOf(snapshot, name) ?? [])
     .filter((version) => !hasFailed || version !== target);
   if (isUpdating && surges.length > 0) return surges.slice(0, 1);
-  const copies = units
-    .flatMap(({ name }) => holderOf(snapshot, name) ?? [])
-    .filter(({ hash }) => hash !== target || !stages.has('starting'));
+  const holders = units.flatMap(({ name }) => holderOf(snapshot, name) ?? []);
+  const copies = holders.filter(({ hash }) => hash !== target || !stages.has('starting'));
   // An instance that has missed an update, or was rolled back, does not bring its version back.
   const active = copies.filter((copy) => !isOnStandby(snapshot, copy));
-  return active.length > 0 ? active.map(({ hash }) => hash) : commonestVersion(model, copies);
+  if (active.length > 0) return active.map(({ hash }) => hash);
+  // The target keeps the requests that it got early, when the old version was unhealthy.
+  const hasRequests = ({ unit, machine, hash }: Assignment): boolean => {
+    const address = snapshot.addresses.get(unit)?.get(machine);
+    return hash === target && address?.isUp === true && address.isStandby !== true;
+  };
+  return !hasFailed && holders.some(hasRequests) ? [target] : commonestVersion(model, copies);
 }
 
 /**
