@@ -104,6 +104,7 @@ export class LeaderTerm {
   readonly #launches: LaunchPacer;
   /** The state that the previous plan hands on to the next one. */
   #previous: Pick<PlanOptions, 'relocations' | 'observedConditions' | 'arrivals'> = {};
+  #termStart: PlanOptions['termStart'];
   /** For each unit, the number of consecutive passes in which etcd has refused its change. */
   #conflicts: ReadonlyMap<string, number> = new Map();
   /** The time that this pass spent waiting for etcd, which does not lengthen the pause after it. */
@@ -285,6 +286,7 @@ export class LeaderTerm {
       now,
       absentSince,
       certainAfterMs: this.#context.machineTtlMs + absenceMarginMs,
+      termStart: (this.#termStart ??= { revision: snapshot.revision, at: now }),
       forgotten: forgottenMachines(model),
       ...this.#previous,
       maxReasons,

@@ -33,6 +33,8 @@ export interface PlanOptions {
   readonly absentSince: FailedMachineTimes;
   /** After this long an absence, a machine has certainly stopped its `OnPartition=stop` units. */
   readonly certainAfterMs: number;
+  /** The etcd revision and the boot-clock time of this leader's first plan. */
+  readonly termStart?: { readonly revision: number; readonly at: number };
   /**
    * Machines that an operator has forgotten. Their assignments are removed once they have failed.
    */

@@ -59,6 +59,7 @@ export function resolveReleasedCopies(
   if (released.length === 0 || !isSchedulable(plan.model.hosts.get(holder))) return;
   if (plan.retainedCopies.has(unit.name)) return;
   if (isUpForMinReady(plan, unit.name, holder)) {
+    if (mayHaveDiedBeforeTerm(plan, unit.name, holder)) return;
     for (const { machine } of released) wanted.delete(machine);
     return;
   }
@@ -74,6 +75,19 @@ export function resolveReleasedCopies(
   wanted.delete(holder);
   wanted.set(to, { machine: to, role: 'holder', reason: `it runs there and ${how} on ${holder}` });
   plan.withdrawalReasons.set(copyKey(unit.name, holder), `it ${how} there and runs on ${to}`);
+}
+
+/**
+ * Whether a copy that an earlier leader has assigned may only seem to be up. Its machine may
+ * have died as that leader, and stays present until its lease expires. This sets a deadline.
+ */
+function mayHaveDiedBeforeTerm(plan: PlanState, name: string, machine: string): boolean {
+  const { termStart, certainAfterMs, now } = plan.options;
+  const assignedAt = plan.model.snapshot.assignments.get(name)?.get(machine)?.modRevision ?? 0;
+  if (termStart === undefined || assignedAt > termStart.revision) return false;
+  const certainAt = termStart.at + certainAfterMs;
+  if (now < certainAt) plan.deadlines.push(certainAt);
+  return now < certainAt;
 }
 
 function canBecomeHolder(plan: PlanState, unit: UnitSpec, machine: string): boolean {
