@@ -52,6 +52,15 @@ export class BlueGreenChecker {
     }
   }
 
+  /** Notes a run that gets requests, because it may pass its check only between two steps. */
+  committed(key: string): void {
+    const { clock, records } = this.#scene;
+    if (!key.startsWith('address/') || records.fields(key).isUp !== true) return;
+    const run = this.#stops.runs.find(({ unit, site }) => key === `address/${unit}/${site.id}`);
+    if (run !== undefined && isWeb(run.unit) && run.site.prober.answerOf(run.unit) === 'passes')
+      this.#seenAt.set(run, clock.monotonic());
+  }
+
   /** X6: musterd asks for a stop or a restart. */
   stopping(site: Site, unit: string): void {
     const { clock, report, count } = this.#scene;

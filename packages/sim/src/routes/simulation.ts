@@ -233,6 +233,7 @@ export class RoutesSimulation {
         say('store', `${by ?? '-'}: ${key} ${JSON.stringify(records.fields(key), shownFields)}`);
       this.#stops.committed(key);
       this.#serving.committed(key);
+      this.#blueGreen?.committed(key);
       this.#authority.committed(key, by);
     }
     if (keys.some((key) => /^(?:route|address|unit)\//.test(key))) checkOwner(this.#scene);
