@@ -1,4 +1,4 @@
-import { isSurgeName } from '@muster/core';
+import { isSurgeName, withoutSurgePrefix } from '@muster/core';
 import { backendNameOf } from '@muster/ingress';
 import { serversOf } from './haproxy.ts';
 import type { RoutesScene, Site } from './scene.ts';
@@ -101,7 +101,17 @@ export class BlueGreenChecker {
       return isUp === true && isStandby !== true;
     };
     const surges = runs.filter(({ unit }) => isSurgeName(unit));
-    if (isHalted && surges.length > 0 && surges.every(hasRequests)) return null;
+    // An undo to the last healthy version stores no failure, even if that version is unhealthy now.
+    const hasInstanceFailed = (surge: Run): boolean =>
+      runs.some(
+        ({ site, unit }) =>
+          unit === withoutSurgePrefix(surge.unit) &&
+          records.fields(`state/${site.id}/${unit}`).hash === records.fields(`unit/${unit}`).hash &&
+          records.fields(`address/${unit}/${site.id}`).isFailing === true,
+      );
+    const isNeeded = (run: Run): boolean =>
+      hasRequests(run) && (isHalted || hasInstanceFailed(run));
+    if (surges.length > 0 && surges.every(isNeeded)) return null;
     return best(true) > best(false) ? null : (left ?? null);
   }
 }
