@@ -22,7 +22,11 @@ test.each([
   { seed: 1038, scenario: 'blue-green', what: 'a surge copy whose address is not published yet' },
   { seed: 1182, scenario: 'blue-green', what: 'a moved unit fails while its old copy drains' },
   { seed: 20024, scenario: 'rollouts', what: 'the surge copies end after an early switch' },
-  { seed: 20074, scenario: 'blue-green', what: 'a unit moves to the leader, which then loses power' },
+  {
+    seed: 20074,
+    scenario: 'blue-green',
+    what: 'a unit moves to the leader, which then loses power',
+  },
   { seed: 20106, scenario: 'rollouts', what: 'an instance passes its check only for a moment' },
   { seed: 20190, scenario: 'blue-green', what: 'an undo to a version that has become unhealthy' },
 ] as const)('seed $seed of $scenario violates nothing: $what', async ({ seed, scenario }) => {
