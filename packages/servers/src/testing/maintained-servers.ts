@@ -59,7 +59,8 @@ export class TestServer {
   }
 
   async start(programs: string): Promise<void> {
-    const before = (await readFile(unitFile, 'utf8')).match(/(?<=^ExecStartPre=-).*$/gm) ?? [];
+    // The command with full privileges (`+`) loads the firewall, which is not for this computer.
+    const before = (await readFile(unitFile, 'utf8')).match(/(?<=^ExecStartPre=-)[^+].*$/gm) ?? [];
     const script = `${before.join('; ').replaceAll('/var/lib/muster', this.state)}; set -a; . ${this.settings}; exec etcd`;
     const env = { PATH: `${programs}:/usr/bin:/bin`, ETCD_UNSAFE_NO_FSYNC: 'true' };
     this.#process = spawn('sh', ['-c', script], { env, stdio: 'ignore' });
