@@ -99,7 +99,9 @@ export type { ProbeFailure, HealthCheckState, Crash, Probe } from './model/check
 export { packingStrategies } from './model/cluster.ts';
 export type { Brake, CorruptRecord, Leader, PackingStrategy, Policy } from './model/cluster.ts';
 export {
+  composeSecretName,
   credentialNameProblem,
+  isComposeSecret,
   maxCredentialBytes,
   credentialRestartRevision,
 } from './model/credential.ts';
@@ -115,7 +117,7 @@ export { knowsFeature, machinesTooOldFor } from './model/feature-versions.ts';
 export type { VersionedFeature } from './model/feature-versions.ts';
 export type { StickyPin, StickyPinFields } from './model/pin.ts';
 export { dataMoveHelperPrefix } from './model/pin.ts';
-export { stateDirectoriesOf } from './options/sticky.ts';
+export { localDataMounts, stateDirectoriesOf } from './options/sticky.ts';
 export { unique } from './options/option-values.ts';
 export {
   describeFailedJobRun,
@@ -332,6 +334,7 @@ export type { InstallLink, MachineSpecifiers } from './unit-file/install-section
 export { findRefuseManual } from './unit-file/manual-jobs.ts';
 export {
   loadedCredentials,
+  usesRootsPodman,
   mayRequestCredentials,
   namedCredentials,
 } from './unit-file/named-credentials.ts';
@@ -376,7 +379,8 @@ export {
   quadletGeneratorError,
   replaceQuadletNames,
 } from './quadlet/generator.ts';
-export { neededImages, splitArguments } from './quadlet/images.ts';
+export { neededImages, qualifiedImageName, splitArguments } from './quadlet/images.ts';
+export { podmanVolumePath } from './quadlet/mounts.ts';
 export type { NeededImage } from './quadlet/images.ts';
 export { dockerRunWritableMounts, writableQuadletMounts } from './quadlet/mounts.ts';
 export { noQuadletReason, podmanMismatch, unsupportedKeyReason } from './quadlet/podman-version.ts';

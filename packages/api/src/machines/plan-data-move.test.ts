@@ -12,7 +12,7 @@ beforeEach(async () => {
   api = await ApiFixture.open();
   client = createApiClient({ endpoint: `unix:${api.socketPath}` });
   for (const id of [here, other])
-    api.cluster.addMachine(id, null, { recordVersion, bootId: 'boot' });
+    api.cluster.addMachine(id, null, { recordVersion, bootId: 'boot', podman: '5.4' });
 });
 afterEach(() => api.close());
 
@@ -49,6 +49,20 @@ test('the plan has the followers, and the outermost state directories of all tha
     directories: ['/var/lib/db-a-b', '/var/lib/dump', '/var/lib/x/y', '/var/lib/z'],
     runAgain: [],
   });
+});
+
+test('the named volumes of a container move, unless its podman has another store', async () => {
+  const planWith = async (line: string) => {
+    const file = `[Container]\nImage=a.test/db:1\nVolume=pg:/data\n${line}\n[X-Fleet]\nSticky=yes\n`;
+    await client.writeUnits([{ name: db, desiredState: 'launched', file, replace: true }]);
+    api.cluster.report(await api.cluster.assign(db, here));
+    await client.movesAfter(api.cluster.store.revision - 1);
+    return plan();
+  };
+  expect((await planWith('')).directories).toEqual([
+    '/var/lib/containers/storage/volumes/pg/_data',
+  ]);
+  expect(await planWith('GlobalArgs=--root=/srv')).toEqual(refusal('pg is no plain'));
 });
 
 test('an older musterd in the cluster prevents the move', async () => {

@@ -1,11 +1,14 @@
 import {
   holderAssignmentsOf,
   NotFoundError,
+  podmanVolumePath,
+  quadletTypeIn,
   stateDirectoriesOf,
   tryParseUnitFile,
   unitFactsIn,
+  usesRootsPodman,
 } from '@muster/core';
-import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer, UnitFile } from '@muster/core';
 import { noteAgainstPin } from '@muster/core/recovery';
 import type { DataMovePlanBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -44,18 +47,21 @@ export function planDataMove(
   if (updating !== undefined)
     throw refusal(`${updating} has an unfinished update; see musterctl rollout`);
   // A follower with `Sticky=no` may lose its own data.
-  const bundleReplicas = units.filter(
+  const withData = units.filter(
     (unit) => factsOf(unit).isSticky || factsOf(unit).dataToKeep.length > 0,
   );
-  const directories = outermost(
-    bundleReplicas.flatMap((unit) => stateDirectoriesIn(snapshot, unit)),
-  );
-  const left = [...directories, ...bundleReplicas.flatMap((unit) => factsOf(unit).data)].find(
+  const directories = outermost(withData.flatMap((unit) => movableDirectoriesIn(snapshot, unit)));
+  const otherDataOf = (unit: string): string[] =>
+    factsOf(unit).data.filter((source) => !podmanVolumesIn(snapshot, unit).includes(source));
+  const left = [...directories, ...withData.flatMap(otherDataOf)].find(
     (path) => !isMovable(path) || !directories.some((directory) => contains(directory, path)),
   );
   if (left !== undefined)
-    throw refusal(`${left} is no plain StateDirectory=; copy the data by hand`);
-  if (directories.length === 0) throw refusal('it has no StateDirectory=; copy the data by hand');
+    throw refusal(
+      `${left} is no plain StateDirectory= or volume of a Quadlet file; copy the data by hand`,
+    );
+  if (directories.length === 0)
+    throw refusal('it has no StateDirectory= or named volume; copy the data by hand');
   const shared = sharedDirectoryRefusal(snapshot, move, directories);
   if (shared !== null) throw refusal(shared);
   const launched = units.filter((unit) => snapshot.units.get(unit)?.desiredState === 'launched');
@@ -81,7 +87,7 @@ function sharedDirectoryRefusal(
     const facts = unitFactsIn(snapshot, name, hash);
     if (machine === from && facts.isSticky && facts.machineOf.some((peer) => units.includes(peer)))
       return `${name} follows it, but is not loaded; load it first`;
-    const own = stateDirectoriesIn(snapshot, name);
+    const own = movableDirectoriesIn(snapshot, name);
     // A mount of a parent such as /var/lib is not about these data, but a state directory is.
     const shared = directories.find(
       (directory) =>
@@ -96,9 +102,21 @@ function sharedDirectoryRefusal(
   return null;
 }
 
-function stateDirectoriesIn({ units, files }: ClusterSnapshot, name: string): string[] {
-  const file = tryParseUnitFile(files.get(units.get(name)?.hash ?? '') ?? null);
-  return file === null ? [] : stateDirectoriesOf(file, name);
+function fileIn({ units, files }: ClusterSnapshot, name: string): UnitFile {
+  return tryParseUnitFile(files.get(units.get(name)?.hash ?? '') ?? null) ?? { options: [] };
+}
+
+function movableDirectoriesIn(snapshot: ClusterSnapshot, name: string): string[] {
+  const volumes = podmanVolumesIn(snapshot, name).map(podmanVolumePath);
+  return [...stateDirectoriesOf(fileIn(snapshot, name), name), ...volumes];
+}
+
+/** Returns a unit's named volumes, unless they may be in another store than that of root's podman. */
+function podmanVolumesIn(snapshot: ClusterSnapshot, name: string): string[] {
+  const file = fileIn(snapshot, name);
+  if (quadletTypeIn(file) === null || !usesRootsPodman(file)) return [];
+  const { data } = unitFactsIn(snapshot, name, snapshot.units.get(name)?.hash ?? '');
+  return data.filter((source) => /^\w[\w.-]*$/.test(source));
 }
 
 function outermost(paths: readonly string[]): string[] {

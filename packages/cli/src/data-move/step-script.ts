@@ -1,3 +1,5 @@
+import { podmanVolumePath } from '@muster/core';
+
 /**
  * The bash script that runs as root on both machines. Its arguments are the move's id, a step, and
  * directories. Each directory has a work directory beside it, so that a rename installs the copy.
@@ -14,7 +16,13 @@ private() { public "$1" | sed 's,^/var/lib/,/var/lib/private/,'; }
 digest() { tar -c --format=gnu --sort=name --numeric-owner -C "$1" . | b2sum; }
 kib() { du -sk "$@" 2>/dev/null | cut -f1; }
 listing() { find "$@" -printf '%p %s %C@\0' | LC_ALL=C sort -z | b2sum; }
+is_volume() { [[ $1 == ${podmanVolumePath('*')} ]]; }
+volume() { basename "$(dirname "$1")"; }
 assert_plain() {
+  if is_volume "$1" && podman volume exists "$(volume "$1")"; then
+    [[ $(podman volume inspect -f '{{.Mountpoint}}{{index .Options "device"}}' "$(volume "$1")") == "$1" ]] ||
+      fail "podman keeps the volume $(volume "$1") elsewhere: copy the data by hand"
+  fi
   p=$(private "$1")
   [[ ! -L $p && (! -L $1 || $(readlink -m "$1") == "$(readlink -m "$p")") ]] ||
     fail "$1 is a symbolic link: copy the data by hand"
@@ -27,6 +35,7 @@ uninstall() {
   w=$(work "$1")
   if [[ -d $1 && ! -e $w/data && -e $w/$id && $(digest "$1") == "$(cat "$w/$id")" ]]; then
     mv -T "$1" "$w/data"
+    if is_volume "$1"; then mkdir "$1"; fi
   fi
 }
 case $step in
@@ -46,6 +55,7 @@ case $step in
     command -v rsync >/dev/null || fail 'rsync is missing: install it'
     need=$(($1 * 11 / 10)); shift; mkdir -p -m 700 /var/lib/private
     for d; do
+      if is_volume "$d"; then podman volume create --ignore "$(volume "$d")"; fi
       mkdir -p -m 700 "$(work "$d")"; uninstall "$d"; mkdir -p "$(work "$d")/data"
       need=$((need - $(du -sk "$(work "$d")" | cut -f1)))
     done
@@ -88,7 +98,8 @@ case $step in
     [[ $step == retire ]] || exit 0
     rm -f "$state"
     for d; do
-      if [[ -d $d ]]; then mv -T "$d" "$d.moved-$id"; fi
+      if [[ -d $d && ! -e $d.moved-$id ]]; then mv -T "$d" "$d.moved-$id"; fi
+      if is_volume "$d"; then mkdir -p "$d"; fi
       if [[ -L $(public "$d") ]]; then rm "$(public "$d")"; fi
     done ;;
   discard) for d; do uninstall "$d"; rm -rf "$(work "$d")"; done ;;

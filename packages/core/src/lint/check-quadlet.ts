@@ -8,7 +8,7 @@ import {
   unsupportedQuadletReason,
 } from '../quadlet/file-names.ts';
 import type { QuadletUnitType } from '../quadlet/file-names.ts';
-import { splitArguments } from '../quadlet/images.ts';
+import { qualifiedImageName, splitArguments } from '../quadlet/images.ts';
 import {
   declaredQuadletTypes,
   followQuadletRefs,
@@ -145,14 +145,10 @@ function imageWarnings(file: UnitFile, section: string): string[] {
   ];
 }
 
-/** Matches an image's ID, and a name that begins with a registry or with one of podman's transports. */
-const qualifiedImage =
-  /^(?:(?:sha256:)?[0-9a-f]{64}$|localhost\/|[^/]*[.:%][^/]*\/|(?:oci|dir|(?:oci|docker)-archive|docker-daemon|containers-storage):)/;
-
 /** Unlike Docker, podman has no default registry, and Debian configures none. */
 function shortNameWarnings(image: string): string[] {
-  if (qualifiedImage.test(image)) return [];
-  const full = `docker.io/${image.includes('/') ? '' : 'library/'}${image}`;
+  const full = qualifiedImageName(image);
+  if (full === image) return [];
   return [
     `Image=${image} names no registry, so podman may not find it: for Docker Hub, write ${full}`,
   ];

@@ -62,3 +62,12 @@ export const proxyCredentialPrefixes = {
 export function isProxyCredential(name: string): boolean {
   return Object.values(proxyCredentialPrefixes).some((prefix) => name.startsWith(prefix));
 }
+
+/** Names a secret of a Compose service. musterctl stores it with the revision that first uses it. */
+export function composeSecretName(owner: string, hash: string): string {
+  return `${owner}.compose-${hash}`;
+}
+
+export function isComposeSecret(name: string): boolean {
+  return /\.compose-[0-9a-f]{12}$/.test(name);
+}

@@ -120,6 +120,7 @@ function rollbackBlocker(revision: AtomicRevision, unit: string): string | null 
   if (facts === null) return null;
   const { goesBack, refusesRollback = false } = facts.requirements.replacement;
   if (refusesRollback) return 'Rollback=no';
-  if (goesBack !== 'never' || facts.isOneshot) return null;
+  // A target runs no program that could have converted data.
+  if (goesBack !== 'never' || facts.isOneshot || unit.endsWith('.target')) return null;
   return facts.isSticky ? 'Sticky=yes' : 'OnPartition=stop';
 }

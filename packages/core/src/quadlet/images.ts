@@ -121,3 +121,13 @@ export function splitArguments(line: string): string[] {
     word.replace(/"([^"]*)"|'([^']*)'/g, '$1$2'),
   );
 }
+
+/** Matches an image's ID, and a name that begins with a registry or with one of podman's transports. */
+const qualifiedImage =
+  /^(?:(?:sha256:)?[0-9a-f]{64}$|localhost\/|[^/]*[.:%][^/]*\/|(?:oci|dir|(?:oci|docker)-archive|docker-daemon|containers-storage):)/;
+
+/** Adds Docker Hub to a name without a registry, as Docker does. */
+export function qualifiedImageName(image: string): string {
+  if (qualifiedImage.test(image)) return image;
+  return `docker.io/${image.includes('/') ? '' : 'library/'}${image}`;
+}

@@ -98,3 +98,8 @@ function volumeSource(name: string, volume: UnitFile): string | null {
   if (/^\/(?!dev\/)/.test(last('Device'))) return last('Device');
   return last('VolumeName') || `systemd-${name.replace(/\.volume$/, '')}`;
 }
+
+/** Returns where root's podman keeps the files of a named volume, unless it is configured otherwise. */
+export function podmanVolumePath(volume: string): string {
+  return `/var/lib/containers/storage/volumes/${volume}/_data`;
+}

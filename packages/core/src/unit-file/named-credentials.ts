@@ -166,7 +166,7 @@ function sourceOf(secret: string): string {
   return source ?? (first.includes('=') ? '' : first);
 }
 
-function usesRootsPodman(file: UnitFile): boolean {
+export function usesRootsPodman(file: UnitFile): boolean {
   const settings = [
     ...optionValues(file, 'Container', 'GlobalArgs'),
     ...optionValues(file, 'Service', 'Environment'),
