@@ -31,6 +31,7 @@ programs_of() {
     sshd) echo sshd:openssh-server ssh:openssh-client ;;
     pebble) echo pebble-challtestsrv:pebble ;;
     postgresql) echo pg_ctlcluster:postgresql ;;
+    redis) echo redis-cli:redis-tools ;;
     apt) echo apt-get:apt dpkg-deb:dpkg ;;
     nft) echo nft:nftables ;;
     promtool) echo promtool:prometheus ;;

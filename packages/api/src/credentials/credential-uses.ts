@@ -75,11 +75,15 @@ export function unitsByCredential(
   return users;
 }
 
-/** Warns if a credential that a unit needs is unset, or if they are too large in total. */
+/**
+ * Warns if a credential that a unit needs is unset, or if they are too large in total.
+ * @param willBeSet - selects credentials that the client stores after the plan
+ */
 export function unitCredentialWarnings(
   { credentials }: ClusterSnapshot,
   unit: string,
   text: string,
+  willBeSet?: (name: string) => boolean,
 ): string[] {
   const facts = unitFactsOf(unit, text);
   const passwords = facts.routePasswords.map((name) => ({
@@ -90,7 +94,7 @@ export function unitCredentialWarnings(
   const named = [...facts.credentials, ...passwords];
   if (named.length === 0) return [];
   const unset = named.flatMap(({ name, isOptional, isSecret }) => {
-    if (credentials.has(name) || (isOptional && !isSecret)) return [];
+    if (credentials.has(name) || willBeSet?.(name) || (isOptional && !isSecret)) return [];
     const unless = isOptional ? ', unless podman has that secret on the machines' : '';
     return `${name} is not set: musterctl credential set ${name}${unless}`;
   });

@@ -37,6 +37,7 @@ import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import { CachingUnitFileParser } from '../units/check-requests.ts';
 import { draftRevision } from './draft.ts';
 import type { RevisionDraft } from './draft.ts';
+import { expiredComposeSecrets } from './expired-secrets.ts';
 import { hasUnitsOf, wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
@@ -177,6 +178,7 @@ export async function applyProject(
     const { project, next } = draft;
     const change = withSynced(draft, next.isNeeded ? switchOf(writer, draft, forecast) : null);
     const files = filesToStore(draft);
+    const expired = expiredComposeSecrets(draft, change?.expired ?? []);
     const unitCount = next.isNeeded ? next.units.size : 0;
     budget?.spend('etcd', budgetBytesForUnits(unitCount, files.values()));
     await protectBundlesFromGc(units, unitFilesOfRevision(draft.wanted.units, files));
@@ -190,6 +192,9 @@ export async function applyProject(
     asked = { ...request, base: project.revision };
     if (revision === null) return null;
     await destroyDuringHold(writer, draft);
+    // The revision is stored, so a secret that stays behind must not fail the apply.
+    for (const each of expired)
+      await units.credentials.remove(each.name, each.modRevision).catch(() => null);
     return { revision, project: name, number, hasChanges: next.isNeeded };
   });
   if (body !== null) return body;

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import {
+  isComposeSecret,
   changedOptions,
   describeUnitOwner,
   unitFactsOf,
@@ -95,7 +96,9 @@ function written(
   const { name, current, hash, desiredState } = due;
   const text = wanted.files.get(hash) ?? '';
   const { isGlobal, warnings } = reader.check(name, text);
-  const unset = desiredState === 'inactive' ? [] : unitCredentialWarnings(snapshot, name, text);
+  const willBeSet = draft.request.undo === undefined ? isComposeSecret : undefined;
+  const unset =
+    desiredState === 'inactive' ? [] : unitCredentialWarnings(snapshot, name, text, willBeSet);
   const isAdopted = next.adopted.has(name);
   // A hand-added instance stays, so it is reported only if it loses a file of its own.
   const byHand = isAdopted ? null : changeByHand(draft, name, hash);

@@ -1,11 +1,5 @@
-import { basename, join } from 'node:path';
-import {
-  isUnitType,
-  manualPage,
-  quadletTypeOf,
-  templateOf,
-  unsupportedQuadletReason,
-} from '@muster/core';
+import { join } from 'node:path';
+import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadletReason } from '@muster/core';
 import { describeFsError } from '../args/file-problem.ts';
 import { maxFileBytes } from '../args/read-file.ts';
 import {
@@ -58,7 +52,7 @@ export interface DirectoryReadContext {
 type Entry = DirectoryEntry & { readonly path: string };
 
 const composeFileName = /compose.*\.ya?ml$/;
-const composeAdvice = `muster does not read Compose files: to convert one, see ${manualPage('docs/guides/containers.md')}`;
+const composeAdvice = 'to deploy a Compose file, name it after "musterctl apply"';
 
 /** Finds the unit files, drop-ins and muster.yaml of a directory. Other files are ignored. */
 export function listDirectoryLayer(
@@ -228,9 +222,7 @@ function list(directory: string, { tree, report }: DirectoryReadContext): Entry[
       .sort((a, b) => compareByCodeUnit(a.name, b.name));
   } catch (cause) {
     const problem = unreadableFileProblem(directory, cause);
-    const advice = composeFileName.test(basename(directory))
-      ? composeAdvice
-      : 'name the directory of the project, or run a single file with "musterctl start"';
+    const advice = 'name the directory of the project, or run a single file with "musterctl start"';
     const isFile = describeFsError(cause).code === 'ENOTDIR';
     report(isFile ? { ...problem, message: `${problem.message}: ${advice}` } : problem);
     return null;

@@ -27,9 +27,9 @@ export type ProblemCallback = (problem: DirectoryProblem) => void;
 export class DirectoryError extends CommandFailedError {
   readonly problems: readonly DirectoryProblem[];
 
-  constructor(problems: readonly DirectoryProblem[]) {
+  constructor(problems: readonly DirectoryProblem[], files = 'unit files') {
     const count = problems.length === 1 ? 'a problem' : `${problems.length} problems`;
-    super([`the unit files have ${count}:`, ...problems.map(formatProblem)].join('\n'));
+    super([`the ${files} have ${count}:`, ...problems.map(formatProblem)].join('\n'));
     this.problems = problems;
   }
 }

@@ -98,7 +98,9 @@ test('a file gets the canonical spelling alone and in its directory, and keeps i
   expect(units['a.service']).toBe(readAlone('a.service'));
 });
 
-test.each(['app', 'app/compose.yaml'])('%s leads to the guide for Compose files', async (name) => {
-  writeFiles(root, { 'app/compose.yaml': 'services: {}\n' });
-  await expect(readUnitDirectories([path.join(root, name)])).rejects.toThrow('containers.md');
+test('a directory with an unusually named Compose file gets a hint', async () => {
+  writeFiles(root, { 'app/compose.prod.yaml': 'services: {}\n' });
+  await expect(readUnitDirectories([path.join(root, 'app')])).rejects.toThrow(
+    'a Compose file, name it',
+  );
 });

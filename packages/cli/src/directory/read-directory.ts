@@ -41,6 +41,8 @@ export interface ParsedUnitDirectory {
   readonly environment?: string;
   /** The units, sorted by name. They include templates and the requested instances. */
   readonly units: readonly DirectoryUnit[];
+  /** Reads only the first layers of a project that does not consist of unit files. */
+  readonly readFirstLayers?: (count: number) => ParsedUnitDirectory;
 }
 
 export interface DirectoryUnit {
@@ -113,6 +115,22 @@ function inspect(
   const project = settings.findLast((each) => each.project !== null)?.project ?? null;
   const environment = settings.findLast((each) => each.environment !== undefined)?.environment;
   return { project, units, problems, ...(environment !== undefined && { environment }) };
+}
+
+/** Returns the units that a directory with these files would have. */
+export function unitsOfGeneratedFiles(
+  files: ReadonlyMap<string, Pick<DirectoryUnit, 'options'>>,
+  path: string,
+): DirectoryUnit[] {
+  const merged = [...files].map(([file, { options }]) => ({
+    name: quadletUnitName(file) ?? file,
+    options: withCanonicalSpelling(mergeDropInOptions([options])),
+    path,
+    dropIns: [],
+    setting: undefined,
+  }));
+  merged.sort((a, b) => compareByCodeUnit(a.name, b.name));
+  return describeUnits(embedNamedFiles(merged), () => {});
 }
 
 type MergedUnit = LayeredUnit & Pick<DirectoryUnit, 'options'>;

@@ -7,6 +7,7 @@ export interface EnvironmentOptions {
   readonly project?: string;
   readonly env?: string;
   readonly share?: readonly string[];
+  readonly profile?: readonly string[];
   readonly adopt?: boolean;
 }
 
@@ -41,6 +42,11 @@ export function withEnvironmentOptions(command: Command): Command {
     .option(
       '--share <name>',
       'let the environment use this name of production; can be repeated',
+      collectRepeatedOption,
+    )
+    .option(
+      '--profile <name>',
+      'also take the Compose services of this profile; can be repeated',
       collectRepeatedOption,
     );
 }

@@ -54,7 +54,11 @@ export function selectDeployment(
     throw new UsageError(`${prefix}${project} has more than 63 characters: shorten either name`);
   const earlier = paths
     .slice(1)
-    .map((_, last) => inspectUnitDirectories(paths.slice(0, last + 1), { tree }));
+    .map(
+      (_, last) =>
+        directory.readFirstLayers?.(last + 1) ??
+        inspectUnitDirectories(paths.slice(0, last + 1), { tree }),
+    );
   const stages = [...earlier, directory];
   // Production's layers end before the one that names an environment, or else after the first.
   const last = Math.max(0, stages.findIndex((each) => each.environment !== undefined) - 1);

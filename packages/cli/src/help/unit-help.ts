@@ -101,6 +101,7 @@ export const projectHelp = {
       ['apply units', 'shows the plan, asks, and carries it out'],
       ['apply --yes --prune units', 'does not ask, and destroys units whose files are gone'],
       ['apply --yes --atomic units', 'returns to the last completed revision if a unit fails'],
+      ['apply compose.yaml', 'runs the services of a Compose file on one machine'],
       ['apply --env staging units', 'deploys the directory again, with the prefix staging-'],
       ['apply --plan 8d1f03a units', 'carries out the plan that was reviewed, or nothing'],
     ],

@@ -17,7 +17,13 @@ import { planUndoOfApply, unitsLeftByUndo } from './atomic-apply.ts';
 import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
 import { nullLineMapper } from './located-plan.ts';
 import type { PlanWithLocations } from './located-plan.ts';
-import { fetchPlan, printPlan, printPlanRefusals, throwUnitErrors } from './plan-project.ts';
+import {
+  fetchPlan,
+  printPlan,
+  printPlanRefusals,
+  storeSecrets,
+  throwUnitErrors,
+} from './plan-project.ts';
 import type { FetchedPlan, DesiredProject } from './plan-project.ts';
 import type { ApplyOptions } from './project-options.ts';
 import { projectUrlLine } from './project-urls.ts';
@@ -58,8 +64,8 @@ export async function applyProject(
   await assertAccepted(apply);
   const sender = { terminal, client, missing: planned.missing, isText: options.output === 'text' };
   if (!plan.hasChanges) {
-    // Re-upload bundles that the cluster has lost. No unit changes, so no confirmation is needed.
-    await storeAfterBundleUpload(sender, change.bundles, async () => {});
+    // Restore lost bundles and secrets. No unit changes, so no confirmation is needed.
+    await storeAfterBundleUpload(sender, change.bundles, () => storeSecrets(client, change));
     return followUnfinished(apply);
   }
   await ask(apply);
@@ -110,6 +116,7 @@ async function store(apply: Apply): Promise<ProjectAppliedBody> {
   const { client, terminal, project, request, plan, programName } = apply;
   terminal.progress(`Storing revision ${plan.number} of ${project}`);
   try {
+    await storeSecrets(client, apply);
     const atomic = apply.options.atomic === true && plan.supportsAtomic === true;
     const approved = { base: plan.base, plan: plan.id };
     return await client.applyProject(project, {

@@ -24,6 +24,16 @@ export interface DesiredProject {
   readonly locator: SourceLineMapper;
   /** The bundles that the request's unit files refer to. Absent if there are none. */
   readonly bundles?: LocalBundles;
+  /** The secrets of a Compose project. Each name stands for one value for good. */
+  readonly secrets?: ReadonlyMap<string, Uint8Array>;
+}
+
+/** Stores the secrets that the cluster lacks. No unit gets one until a revision names it. */
+export async function storeSecrets(client: ApiClient, { secrets }: DesiredProject): Promise<void> {
+  if (secrets === undefined || secrets.size === 0) return;
+  const stored = new Set((await client.credentials()).credentials.map(({ name }) => name));
+  for (const [name, value] of secrets)
+    if (!stored.has(name)) await client.setCredential(name, value, { restart: false });
 }
 
 export interface FetchedPlan {

@@ -1,7 +1,10 @@
 import { maxProjectUnits, templateOf } from '@muster/core';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
+import { findComposeLayers } from '../compose/find-layers.ts';
 import type { CommandContext } from '../connection/context.ts';
+import { diskFileReader } from '../directory/disk-tree.ts';
+import type { FileSystemReader } from '../directory/file-tree.ts';
 import { locationOfMergedLine } from '../directory/merge-options.ts';
 import { DirectoryError } from '../directory/problems.ts';
 import { markDirtyIfSourcesChanged, readCheckedOutCommit } from '../directory/read-commit.ts';
@@ -21,33 +24,71 @@ import type { DesiredProject } from './plan-project.ts';
 import { projectRequestFlags } from './project-options.ts';
 import type { PlanOptions } from './project-options.ts';
 
-/** Reads unit directories and their git commit, and builds the project request for them. */
+/** Reads a project's files and their git commit, and builds the project request for them. */
 export async function readDesiredProject(
-  { terminal, connect }: CommandContext,
+  context: CommandContext,
   paths: readonly string[],
   options: PlanOptions,
 ): Promise<DesiredProject> {
-  const [commit, directory] = await Promise.all([
-    readCheckedOutCommit(paths),
-    readUnitDirectories(paths),
+  const { terminal, connect } = context;
+  const tree = diskFileReader(paths);
+  const folders = findComposeLayers(paths, tree)?.map(({ folder }) => folder) ?? paths;
+  const [commit, selected] = await Promise.all([
+    readCheckedOutCommit(folders),
+    readDeployment(context, paths, options, { tree }),
   ]);
-  const selected = selectDeployment(directory, options, paths);
   const change = await buildDesiredProject(selected, commit, options, { terminal, connect });
   if (commit === null || change.bundles === undefined) return change;
   const sources = [...change.bundles.values()].flatMap(({ path }) => path ?? []);
-  const marked = await markDirtyIfSourcesChanged(commit, paths[0] ?? '.', sources);
+  const marked = await markDirtyIfSourcesChanged(commit, folders[0] ?? '.', sources);
   return { ...change, request: { ...change.request, commit: marked } };
+}
+
+type Deployment = SelectedDeployment &
+  Pick<DesiredProject, 'secrets'> &
+  Pick<FileSourceOptions, 'origin'>;
+
+/**
+ * Reads unit directories or Compose files, and applies `--project` and `--env`.
+ * @param source - has an `origin` if the files are those of a commit
+ */
+export async function readDeployment(
+  context: CommandContext,
+  paths: readonly string[],
+  options: PlanOptions,
+  { tree, ...source }: { readonly tree: FileSystemReader } & Pick<FileSourceOptions, 'origin'>,
+): Promise<Deployment> {
+  const layers = findComposeLayers(paths, tree);
+  if (layers === null) {
+    if (options.profile ?? options.writeUnits)
+      throw new UsageError('--profile and --write-units need a Compose file: name it');
+    const directory = await readUnitDirectories(paths, tree);
+    return { ...selectDeployment(directory, options, paths, tree), ...source };
+  }
+  // Other projects start faster without the YAML library.
+  const { readComposeDirectory } = await import('../compose/read-compose.ts');
+  const { prepareComposeDeployment } = await import('../compose/prepare-deployment.ts');
+  const buildMode = source.origin === undefined ? 'build' : 'refuse';
+  const { environment } = context;
+  const directory = readComposeDirectory(layers, { ...options, tree, environment, buildMode });
+  if (directory.problems.length > 0) throw new DirectoryError(directory.problems, 'Compose files');
+  const selected = selectDeployment(directory, options, paths, tree);
+  const prepared = await prepareComposeDeployment(context, directory, selected, {
+    ...options,
+    ...source,
+  });
+  return { ...selected, ...prepared };
 }
 
 /** Builds the project request for parsed directories, and reads the sources that units name. */
 export async function buildDesiredProject(
-  directory: SelectedDeployment,
+  directory: Deployment,
   commit: NonNullable<ProjectApplyRequest['commit']> | null,
   options: PlanOptions,
   reading: Omit<FileSourceOptions, 'isProject'>,
 ): Promise<DesiredProject> {
   const flags = projectRequestFlags(options);
-  const { project, environment } = directory;
+  const { project, environment, origin, secrets } = directory;
   if (project === null) {
     throw new UsageError(
       'the project has no name: write "project: NAME" into muster.yaml, or say --project NAME',
@@ -58,7 +99,7 @@ export async function buildDesiredProject(
       `${project} has ${directory.units.length} units, and a project can have ${maxProjectUnits}: divide it`,
     );
   }
-  const binder = new XFilesDigestWriter({ ...reading, isProject: true });
+  const binder = new XFilesDigestWriter({ ...reading, ...(origin && { origin }), isProject: true });
   const bound: DirectoryUnit[] = [];
   for (const unit of directory.units) bound.push(await binder.unit(unit));
   const bundles = binder.finish();
@@ -73,7 +114,12 @@ export async function buildDesiredProject(
     ...flags,
     ...(commit === null ? {} : { commit }),
   };
-  const change = { project, request, locator: directoryLocator(bound) };
+  const change = {
+    project,
+    request,
+    locator: directoryLocator(bound),
+    ...(secrets && { secrets }),
+  };
   return bundles.size === 0 ? change : { ...change, bundles };
 }
 

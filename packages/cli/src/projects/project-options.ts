@@ -16,6 +16,7 @@ export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly reset?: boolean;
   readonly force?: boolean;
   readonly full?: boolean;
+  readonly writeUnits?: boolean;
   /** If false, the plan shows neither option values nor file diffs. */
   readonly diff?: boolean;
   /** Whether a revision in which a unit fails is undone. */
@@ -29,7 +30,10 @@ export interface ApplyOptions extends PlanOptions, ConfirmOptions, WaitOptions {
 
 export function withDirectoryArguments(command: Command): Command {
   return withEnvironmentOptions(command)
-    .argument('<directory...>', 'directories of unit files; later ones are layers over the first')
+    .argument(
+      '<directory...>',
+      'directories of unit files, or Compose files; later ones are layers over the first',
+    )
     .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
 }
 

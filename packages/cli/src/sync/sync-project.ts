@@ -8,8 +8,6 @@ import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
-import { readUnitDirectories } from '../directory/read-directory.ts';
-import { selectDeployment } from '../environments/select-environment.ts';
 import { importBundleUploader, storeAfterBundleUpload } from '../files/files-resolver.ts';
 import type { UploadContext } from '../files/upload-bundles.ts';
 import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
@@ -24,10 +22,11 @@ import {
   fetchPlan,
   printPlan,
   printPlanRefusals,
+  storeSecrets,
   throwUnitErrors,
 } from '../projects/plan-project.ts';
 import type { DesiredProject } from '../projects/plan-project.ts';
-import { buildDesiredProject, requestedUnits } from '../projects/project-change.ts';
+import { buildDesiredProject, readDeployment, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
 import { CommitCache, hashJson } from './commit-cache.ts';
 import type { UnitsFromCommit } from './commit-cache.ts';
@@ -111,7 +110,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
   const isKnown = ({ project, hash }: Pick<UnitsFromCommit, 'project' | 'hash'>): boolean =>
     projects.some((each) => each.project === project && each.synced === hash);
-  const naming = [options.project, options.env, options.share];
+  const naming = [options.project, options.env, options.share, ...(options.profile ?? [])];
   const cacheKey = [cacheVersion, url, branch, tag, signed, paths, ...naming];
   const lastRead = new CommitCache(cacheKey);
   const last = lastRead.load();
@@ -126,8 +125,8 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   }
   const { id, subject, tree } = await fetchCommit(git, options, head);
   try {
-    const read = await readUnitDirectories(paths, tree);
-    const directory = selectDeployment(read, options, paths, tree);
+    const origin = commitSourceLocator(tree, git);
+    const directory = await readDeployment(sync, paths, options, { tree, origin });
     // An older musterctl synced this commit without uploading files. With files it would look like a
     // new commit, and be applied again even if a user has undone it since.
     const isUnchanged = isKnown({
@@ -138,7 +137,6 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
       terminal,
       connect,
       signal,
-      origin: commitSourceLocator(tree, git),
       ...(isUnchanged && { isUnchanged }),
     });
     const { units = [] } = change.request;
@@ -201,6 +199,7 @@ async function apply(
     printPlanRefusals(terminal, planned);
     throw new CommandFailedError('nothing was changed');
   }
+  await storeSecrets(client, change);
   // Apply even without changes, so that the cluster records the hash in case of a later undo.
   const store = () => client.applyProject(change.project, request);
   const sender = { ...senderOf(sync), missing: planned.missing };

@@ -206,7 +206,7 @@ function refuseMisnamed(argument: string): void {
 }
 
 /** Converts the units of a directory to sources, with templates first. */
-function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitArgumentSource[] {
+export function sourcesOfDirectory(units: readonly DirectoryUnit[]): UnitArgumentSource[] {
   const isTemplate = ({ name }: DirectoryUnit): boolean => parseUnitName(name).isTemplate;
   return [...units.filter(isTemplate), ...units.filter((unit) => !isTemplate(unit))].map(
     (unit) => ({

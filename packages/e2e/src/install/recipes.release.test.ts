@@ -20,7 +20,7 @@ const words = new Map([['REGISTRY', registry]]);
 /** Each recipe is in this guide, from the first heading with this word on. */
 const recipes = {
   ci: { guide: 'projects', word: 'CI' },
-  compose: { guide: 'containers', word: 'Compose' },
+  compose: { guide: 'compose', word: 'Deploy' },
   provisioning: { guide: 'provisioning', word: 'cloud-init' },
   sops: { guide: 'secrets', word: 'sops' },
   wireguard: { guide: 'provisioning', word: 'WireGuard' },
@@ -175,11 +175,13 @@ test('the containers of the Compose file find each other, and have a name in the
   await work(
     `podman pull -q ${registry}/web:db; podman push -q ${registry}/web:db ${registry}/db:1`,
   );
-  await copyFiles('compose', ['wiki/web.container', 'wiki/db.container', 'wiki/wiki.network']);
+  await copyFiles('compose', ['wiki/compose.yaml']);
   await work(block('compose', 'musterctl'));
-  const ask = 'curl -sS -m 5 -w "%{remote_ip}" web.muster:8080';
+  const ask = 'curl -sS -m 5 -w "%{remote_ip}" wiki-web.muster:8080';
   for (const machine of machines) await untilText(() => lab.sh(machine, ask), /^1\n10\.0\.0\.\d$/);
-  expect(await work('ssh web.muster podman exec systemd-web busybox wget -qO- db')).toBe('db');
+  expect(await work('ssh wiki-web.muster podman exec systemd-wiki-web busybox wget -qO- db')).toBe(
+    'db',
+  );
 });
 
 test('the files for GitHub and GitLab are valid', async () => {

@@ -17,6 +17,7 @@ export function addPlanCommand(program: Command, context: CommandContext): void 
   const { terminal, programName } = context;
   withPlanOptions(withDirectoryArguments(program.command('plan')))
     .description('show what apply would change')
+    .option('--write-units', 'write the units of a Compose project beside its file')
     .option('--atomic', 'warn if apply --atomic could not undo the revision')
     .option(
       '--exit-code',

@@ -12,7 +12,9 @@ import type { CompanionUnit } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
+import { findComposeLayers } from '../../compose/find-layers.ts';
 import type { CommandContext } from '../../connection/context.ts';
+import { diskFileReader } from '../../directory/disk-tree.ts';
 import { hasUnitType, unitNameOf } from '../../directory/file-names.ts';
 import { locationOfMergedLine } from '../../directory/merge-options.ts';
 import { formatProblem } from '../../directory/problems.ts';
@@ -29,7 +31,11 @@ import type { OutputOptions } from '../../output/print-data.ts';
 import { checkQuadlets } from '../../units/check-quadlets.ts';
 import { podmanNetworkWarnings } from '../../units/network-warnings.ts';
 import { readUnitFile } from '../../units/read-unit-file.ts';
-import { findUnitSources, ignoredDropInWarnings } from '../../units/unit-sources.ts';
+import {
+  findUnitSources,
+  ignoredDropInWarnings,
+  sourcesOfDirectory,
+} from '../../units/unit-sources.ts';
 import type { UnitArgumentSource } from '../../units/unit-sources.ts';
 import { verifyUnit } from '../../units/verify-unit.ts';
 import type { LintFinding } from '../../units/verify-unit.ts';
@@ -54,25 +60,34 @@ export function addVerifyCommand(
   withEnvironmentOptions(program.command('verify'))
     .alias('lint')
     .description('check unit files as the cluster would, without a cluster')
-    .argument('<file...>', 'unit files, directories of them, or instances of a template file')
+    .argument(
+      '<file...>',
+      'unit files, directories of them, instances of a template file, or Compose files',
+    )
     .option('--confined', 'also check the rules for a project with limits')
     .option('--project <name>', 'that project (default: from muster.yaml)', parseProjectName)
     .addOption(textFormatOption())
     .action(async (args: string[], { output, ...options }: VerifyOptions) => {
-      const found = findUnitSources(args);
+      const compose = await findComposeSources(args, options, environment);
+      const found = compose ?? findUnitSources(args);
       const { sources, project, findProblems } = selectSources(found, options);
-      if (options.project !== undefined && !options.confined)
+      if (options.project !== undefined && !options.confined && compose === null)
         throw new UsageError('--project has an effect with --confined only');
       // If muster.yaml is broken, report that instead of the missing project name.
       const isConfined = options.confined && (project !== null || found.problems.length === 0);
       const check = isConfined ? await confinementCheck(project, sources) : () => [];
       const isProject = project !== null;
-      const binder = new XFilesDigestWriter({ terminal, connect: null, isProject });
+      const binder = new XFilesDigestWriter({
+        terminal,
+        connect: null,
+        isProject,
+        ...compose?.files,
+      });
       const ofTexts = await verifySources(sources, binder, check, environment['PATH']);
       const problems = [...found.problems, ...binder.problems, ...(await findProblems(binder))];
       const findings = [
         ...problems.map((each) => findingOf(each, project)),
-        ...binder.warnings.map((each) => ({
+        ...[...(compose?.warnings ?? []), ...binder.warnings].map((each) => ({
           ...findingOf(each, null),
           severity: 'warning' as const,
         })),
@@ -97,6 +112,24 @@ export function addVerifyCommand(
       const verdict = options.confined ? 'can be confined' : 'can be submitted';
       if (output === 'text') terminal.print(`${total} ${verdict}`);
     });
+}
+
+/** Translates the arguments if they are a Compose project. */
+async function findComposeSources(
+  args: readonly string[],
+  options: EnvironmentOptions,
+  environment: CommandContext['environment'],
+) {
+  const tree = diskFileReader(args);
+  const layers = findComposeLayers(args, tree);
+  if (layers === null) return null;
+  const { readComposeDirectory } = await import('../../compose/read-compose.ts');
+  const { composeSourceLocator } = await import('../../compose/prepare-deployment.ts');
+  const read = readComposeDirectory(layers, { ...options, tree, environment, buildMode: 'check' });
+  // Incomplete units would add misleading findings.
+  const sources = sourcesOfDirectory(read.problems.length === 0 ? read.units : []);
+  const files = { origin: composeSourceLocator(read.translation) };
+  return { ...read, sources, directories: args, files };
 }
 
 interface VerifiedSource {

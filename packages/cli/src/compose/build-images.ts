@@ -1,0 +1,66 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { CommandFailedError } from '../args/errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import type { ImageBuild } from './images.ts';
+
+/**
+ * Builds images, and exports each as a folder with one file for each layer.
+ * @returns the folder for each source. They are removed when the process ends.
+ */
+export async function buildImages(
+  context: CommandContext,
+  project: string,
+  builds: readonly ImageBuild[],
+): Promise<Map<string, string>> {
+  const folders = new Map<string, string>();
+  if (builds.length === 0) return folders;
+  const program = ['podman', 'docker'].find((each) => spawnSync(each, ['info']).status === 0);
+  if (program === undefined)
+    throw new CommandFailedError(
+      '"build" needs podman or docker on this computer: install or start one',
+    );
+  const top = mkdtempSync(join(tmpdir(), 'muster-images-'));
+  process.once('exit', () => rmSync(top, { recursive: true, force: true }));
+  for (const { service, source, flags, context: cwd, ...build } of builds) {
+    const run = (command: string, ...args: string[]): void => {
+      // Standard output is reserved for the plan.
+      if (spawnSync(command, args, { cwd, stdio: ['ignore', 2, 2] }).status !== 0)
+        throw new CommandFailedError(
+          `${command} ${args[0]} failed for ${service}: nothing was changed`,
+        );
+    };
+    const platform = build.platform ?? (await clusterPlatform(context));
+    const [tag, folder] = [`localhost/muster-${project}:${service}`, join(top, service)];
+    context.terminal.printError(`Building ${service} for ${platform} with ${program}`);
+    // Docker's provenance has the time of the build, which would make each image a new one.
+    const own = program === 'podman' ? '--format=docker' : '--provenance=false';
+    run(program, 'build', own, `--platform=${platform}`, `--tag=${tag}`, ...flags, '.');
+    if (program === 'podman')
+      run(program, 'save', '--quiet', '--format=oci-dir', '-o', folder, tag);
+    else {
+      mkdirSync(folder);
+      run(program, 'save', '-o', join(top, '.tar'), tag);
+      run('tar', '-xf', join(top, '.tar'), '-C', folder);
+    }
+    if (!existsSync(join(folder, 'oci-layout')))
+      throw new CommandFailedError(`${program} exports no OCI images: use Docker 25 or later`);
+    folders.set(source, folder);
+  }
+  return folders;
+}
+
+async function clusterPlatform({ connect }: CommandContext): Promise<string> {
+  const machines = (await connect().machines()).filter(({ podman }) => podman !== undefined);
+  const [first, second] = new Set(machines.flatMap(({ architecture }) => architecture ?? []));
+  if (first === undefined)
+    throw new CommandFailedError(
+      'no machine has podman: run "musterctl setup" with --install podman',
+    );
+  if (second === undefined) return `linux/${first.replace('x86-64', 'amd64')}`;
+  throw new CommandFailedError(
+    `the machines have ${first} and ${second} processors: give each built service a "platform", and select its machines with MachineMetadata in x-muster`,
+  );
+}

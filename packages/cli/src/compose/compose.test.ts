@@ -1,0 +1,213 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import { optionValues, parseUnitFile } from '@muster/core';
+import { diskFileReader } from '../directory/disk-tree.ts';
+import { formatProblem } from '../directory/problems.ts';
+import { writeFiles } from '../testing/write-files.ts';
+import { findComposeLayers } from './find-layers.ts';
+import { readComposeDirectory } from './read-compose.ts';
+import { ComposeFindings } from './values.ts';
+import { interpolate, parseEnvFile } from './variables.ts';
+
+let root: string;
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'muster-compose-'));
+});
+afterEach(() => rmSync(root, { recursive: true }));
+
+function read(text: string, files: Record<string, string> = {}, options = {}) {
+  writeFiles(root, { 'compose.yaml': text, ...files });
+  const tree = diskFileReader([root]);
+  const settings = { tree, environment: {}, project: 'p', buildMode: 'build', ...options } as const;
+  const { units, problems, warnings, translation } = readComposeDirectory(
+    findComposeLayers([root], tree) ?? [],
+    settings,
+  );
+  const lines = (all: typeof problems) =>
+    all.map((each) => formatProblem(each).replaceAll(`${root}/`, ''));
+  const textOf = (name: string) => units.find((unit) => unit.name === name)?.text ?? '';
+  return {
+    names: units.map(({ name }) => name),
+    web: textOf('p-web.service'),
+    target: textOf('p-compose.target'),
+    problems: lines(problems),
+    warnings: lines(warnings),
+    secrets: [...translation.files.values()]
+      .flatMap((unit) => [...unit.secrets.values()])
+      .map(String),
+  };
+}
+
+const web = (...lines: string[]): string =>
+  ['services:\n  web:\n    image: web:1', ...lines].join('\n    ');
+
+test.each([
+  ['$A ${A}x $$A $1 $', 'a ax $A $1 $', true],
+  ['${E:-d} ${X-d} ${X:-{d}}', 'd d {d}', false],
+  ['${E-d}${X:-${A}}', 'a', true],
+  ['${A:+y}${X+n}${E:+n}${E+y}', 'yy', false],
+  ['${A:-$X}', 'a', true],
+])('%s is %j', (source, text, isSecret) => {
+  const variables = new Map(Object.entries({ A: 'a', E: '' }));
+  expect(interpolate(source, (name) => variables.get(name))).toEqual({ text, isSecret });
+});
+
+test('an env file has quotes, comments, variables and values of several lines', () => {
+  const text = `# a\nA=a b # c\nexport B="$A\\n\\$A\\"" # c\n C = '$A\n#'\nD=a#b\nE=\nF`;
+  const values = parseEnvFile({ path: '.env', text }, () => undefined, new ComposeFindings());
+  expect([...values.values()].map((each) => each.text)).toEqual([
+    'a b',
+    'a b\n$A"',
+    '$A\n#',
+    'a#b',
+    '',
+  ]);
+});
+
+test.each(['A=x$sword', 'A="sword', 'sword fish'])(
+  '%j in .env is refused, and not shown',
+  (line) => {
+    const { problems } = read(web(), { '.env': `\n${line}` });
+    expect(problems).toEqual([expect.stringMatching(/^\.env:2: (?!.*sword)/)]);
+  },
+);
+
+test.each([
+  ['', 'Image=docker.io/library/web:1\nNetwork=p_default.network:alias=web\n'],
+  ['container_name: site', 'alias=web,alias=site'],
+  ['environment: { A: a b%$$ }', 'Environment="A=a b%%$$"'],
+  [`command: a "b c" '' d\\ e`, 'Exec=a "b c" ${COMPOSE_EMPTY} "d e"'],
+  ['entrypoint: []', 'PodmanArgs=--entrypoint=\n'],
+  ['healthcheck: { test: [CMD, /up] }', 'HealthCmd=CMD /up'],
+  ['healthcheck: { test: a || b }', 'HealthCmd=["/bin/sh","-c","a || b"]'],
+  ['healthcheck: { test: a, start_period: 1m, interval: 1s }', 'Check=container\nCheckStartSec=94'],
+  [
+    'deploy: { resources: { limits: { memory: 1.5gb, cpus: 0.5 } } }',
+    'MemoryMax=1.5G\nCPUQuota=50%',
+  ],
+  ['ports: [5353:53/udp]', 'PublicPorts=5353/udp'],
+  ['ports: [{ host_ip: "::1", published: 81, target: 80 }]', 'PublishPort=[::1]:81:80'],
+  ['volumes: [/var/a-b]', 'Volume=p_web--var--a_2db:/var/a-b'],
+  ['volumes: [./data/:/data]', 'Volume=p_dir-data:/data'],
+  ['volumes: [./a.conf:/a]', 'Volume=./a.conf:/a:ro'],
+  ['volumes: [./data:/a, ./data:/b:ro]', 'Volume=p_dir-data:/b:ro'],
+  ['x-muster: { Route: [a.test 80, b.test] }', 'Route=a.test\nRoute=b.test'],
+])('%j gives %j', (line, option) => {
+  expect(read(web(line))).toMatchObject({ problems: [], web: expect.stringContaining(option) });
+});
+
+test.each([
+  ['enviroment: []', 'did you mean environment?'],
+  ['constructor: 1', 'is not supported'],
+  ['image: other', 'image is in line 3 already'],
+  ['user: $WHO', 'the variable WHO is not set'],
+  ['user: ${WHO', 'write a variable as'],
+  ['user: *who', 'no anchor &who'],
+  ['user: &a [*a]', 'an anchor contains itself'],
+  ['command: a && b', 'no shell runs this command'],
+  ['env_file: a.env', 'a.env does not exist'],
+  ['ports: [70000:80]', 'is no port'],
+  ['volumes: [data:/data]', 'data is not defined'],
+  ['volumes: [./full:/data]', './full is writable and has files'],
+  ['volumes: [./full/file:/data]', 'is no folder'],
+  ['volumes: [./a:/a, ./a/b:/b:ro]', 'overlaps with ./a/b'],
+  ['volumes: [/run/docker.sock:/s]', 'no Docker to control'],
+  ['depends_on: [db]', 'there is no service db'],
+  ['depends_on: [web]', 'wait for each other'],
+  ['deploy: { replicas: 2 }', 'write 0 or 1'],
+  ['x-muster: { Route: a.test }', 'routes need one port'],
+  ['x-muster: { Check: "/\\n[Service]" }', 'remove the line break'],
+])('%j is refused', (line, text) => {
+  const { problems } = read(web(line), { 'full/file': '' });
+  expect(problems).toEqual([expect.stringContaining(text)]);
+  expect(problems[0]).toMatch(/^compose.yaml:4: /);
+});
+
+test('all refusals come at once, and keys without an effect only warn', () => {
+  const found = read(web('gpus: all', 'logging: {}', 'ports: [a, b]', 'environment: [A=$A, B=$B]'));
+  expect(found.problems.map((each) => each.split(':')[1])).toEqual(['4', '6', '6', '7', '7']);
+  expect(found.warnings).toEqual(['compose.yaml:5: this key has no effect in muster']);
+});
+
+test('anchors that multiply are refused', () => {
+  const levels = Array.from({ length: 30 }, (_, i) => `x-${i + 1}: &a${i + 1} [*a${i}, *a${i}]`);
+  expect(read(['x-0: &a0 a', ...levels, web()].join('\n')).problems.join()).toContain('too large');
+});
+
+test('an override file merges mappings and lists, and replaces commands and mounts', () => {
+  const base = ['environment: [A=1, B=$UNSET]', 'command: [a]', 'volumes: [/a:/x]', 'ports: [1:1]'];
+  const later = ['environment: { B: 2 }', 'command: [b]', 'volumes: [/b:/x]', 'ports: [1:1, 2:2]'];
+  const merged = read(web(...base, 'user: a', 'dns: a'), {
+    'compose.override.yaml': web(...later, 'user: !reset null', 'dns: !override [b]'),
+  });
+  const values = ['Environment', 'Exec', 'Volume', 'PublishPort', 'PodmanArgs'].flatMap((name) =>
+    optionValues(parseUnitFile(merged.web), 'Container', name),
+  );
+  expect(merged.problems).toEqual([]);
+  expect(values).toEqual(['A=1', 'B=2', 'b', '/b:/x', '1:1', '2:2', '--dns=b']);
+});
+
+test('a service of another profile needs none of its variables', () => {
+  const text = `${web()}\n  tool: { image: $TOOL, profiles: [tools] }`;
+  expect(read(text)).toMatchObject({ problems: [], names: ['p-compose.target', 'p-web.service'] });
+  const options = { profile: ['tools'], environment: { TOOL: 'a' } };
+  expect(read(text, {}, options).names).toContain('p-tool.service');
+});
+
+test.each([
+  'environment: [A]',
+  'environment: { B: x$A }',
+  'env_file: .env',
+  'command: a $A',
+  'entrypoint: [a, $A]',
+  'healthcheck: { test: a $A }',
+])('%j keeps the value out of the unit, which changes with it', (line) => {
+  const found = read(web(line), { '.env': 'A=sword' });
+  expect(found.web + found.target).not.toContain('sword');
+  expect(found.secrets).toEqual([expect.stringContaining('sword')]);
+  expect(read(web(line), { '.env': '\uFEFFA="sword"\r\n' }).web).toBe(found.web);
+  expect(read(web(line), { '.env': 'A=other' }).web).not.toBe(found.web);
+});
+
+test('a route replaces the port, and only a service without data gets blue-green updates', () => {
+  const routed = ['ports: [3000:80]', 'x-muster: { Route: a.test }'];
+  const plain = read(web(...routed));
+  expect(plain.web).toMatch(/PublishPort=\$\{PORT\}:80.*Strategy=blue-green/s);
+  expect(plain.web + plain.target).not.toMatch(/3000|Sticky/);
+  const withData = read(web(...routed, 'volumes: [/data]'));
+  expect(withData.web).not.toContain('Strategy');
+  expect(withData.target).toContain('Sticky=yes');
+  expect(withData.warnings).toEqual([expect.stringContaining('restart it in place')]);
+});
+
+test('a build warns of .env in its context, and sync refuses it', () => {
+  const text = web('build: .');
+  expect(read(text, { Dockerfile: '', '.env': '' }).warnings.join()).toContain('.dockerignore');
+  expect(read(text, { '.dockerignore': '.env\n' }).warnings).toEqual([]);
+  expect(read(text, {}, { buildMode: 'refuse' }).problems.join()).toContain('sync builds nothing');
+});
+
+test('no value adds a line to a unit, or swallows one', () => {
+  const unit = fc.constantFrom('\n', '\r', '\\', '"', "'", ' ', '%', '$$', '#', '[X]', 'Evil=1');
+  const keysOf = (text: string) => parseUnitFile(text).options.map((o) => `${o.section} ${o.name}`);
+  const services = (text: string) =>
+    [
+      { command: [text], entrypoint: [text], user: text, healthcheck: { test: text } },
+      { environment: { A: text } },
+      { environment: { [text]: 'a' } },
+      { volumes: [`/${text}:/${text}`] },
+      { image: text },
+      { 'x-muster': { Check: text } },
+    ].map((keys) => read(JSON.stringify({ services: { web: { image: 'a', ...keys } } })));
+  const usual = services('a');
+  const property = fc.property(fc.string({ unit }), (text) =>
+    services(`a${text}`).every(
+      (found, i) =>
+        found.problems.length > 0 ||
+        keysOf(found.web).join() === keysOf(usual[i]?.web ?? '').join(),
+    ),
+  );
+  fc.assert(property, { numRuns: 50 });
+});

@@ -1,0 +1,68 @@
+import { isSystemdTrue, lastOption, localDataMounts } from '@muster/core';
+import { addEnvironment, addSecretFiles } from './environment.ts';
+import { addImage } from './images.ts';
+import type { BuildMode, ImageBuild } from './images.ts';
+import { addDependencies, addSupervision, isScaledToZero } from './lifecycle.ts';
+import type { ComposeProject } from './load-project.ts';
+import { addMount, classifyRelativePaths, readMounts } from './mounts.ts';
+import { addNetworks, addPorts } from './networking.ts';
+import { addServiceKeys } from './service-keys.ts';
+import { UnitBuilder } from './unit-builder.ts';
+
+export interface Translation {
+  readonly project: ComposeProject;
+  /** The Quadlet files and the project's target, by file name. */
+  readonly files: ReadonlyMap<string, UnitBuilder>;
+  readonly builds: readonly ImageBuild[];
+  /** Whether each relative path of a mount is a volume. */
+  readonly paths: ReadonlyMap<string, boolean>;
+}
+
+/** All services follow this unit, so a project keeps its machine whichever services come and go. */
+export function composeTargetName(project: string): string {
+  return `${project}-compose.target`;
+}
+
+/** Translates a project to unit files. Problems go to its findings, and leave the files incomplete. */
+export function translateProject(project: ComposeProject, mode: BuildMode): Translation {
+  const { findings, top } = project;
+  const target = new UnitBuilder(project, composeTargetName(project.name), top);
+  const files = new Map([[target.name, target]]);
+  const builds: ImageBuild[] = [];
+  const units = [...project.services]
+    .filter(([, service]) => !isScaledToZero(service))
+    .map(([name, service]) => new UnitBuilder(project, name, service));
+  const mounts = units.map((unit) => findings.attempt(() => readMounts(unit)) ?? []);
+  const paths = classifyRelativePaths(project, mounts.flat());
+  for (const [index, unit] of units.entries()) {
+    const { name, definition } = unit;
+    unit.add(definition, 'Unit', { Description: `Compose service ${name}` });
+    const steps = [
+      () => builds.push(...[addImage(unit, mode) ?? []].flat()),
+      () => addNetworks(unit, files),
+      () => findings.each(mounts[index] ?? [], (m) => addMount(unit, m, paths.get(m.source))),
+      () => addEnvironment(unit),
+      () => addSecretFiles(unit, 'secrets'),
+      () => addSecretFiles(unit, 'configs'),
+      () => addServiceKeys(unit, definition),
+      () => addPorts(unit),
+      () => addSupervision(unit),
+      () => addDependencies(unit),
+      () => unit.addHiddenTexts(),
+    ];
+    findings.each(steps, (step) => step());
+    unit.add(definition, 'X-Fleet', { MachineOf: target.name });
+    if (localDataMounts(unit, '').length > 0) unit.addDefault(definition, 'Sticky', 'yes');
+    files.set(`${project.name}-${name}.container`, unit);
+  }
+  target.add(top, 'Unit', { Description: 'Keeps the services of a Compose project together' });
+  if (units.some((unit) => isSystemdTrue(lastOption(unit, 'X-Fleet', 'Sticky'))))
+    target.add(top, 'X-Fleet', { Sticky: 'yes' });
+  // The next apply compares itself with these lines.
+  const notes = [
+    ...[...project.inputs].flatMap(([name, exists]) => (exists ? [['Input', name]] : [])),
+    ...[...paths].map(([path, isVolume]) => [isVolume ? 'VolumePath' : 'ShippedPath', path]),
+  ].sort((a, b) => (a.join() < b.join() ? -1 : 1));
+  findings.each(notes, ([key = '', value = '']) => target.add(top, 'X-Compose', { [key]: value }));
+  return { project, files, builds, paths };
+}
