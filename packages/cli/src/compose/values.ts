@@ -16,7 +16,7 @@ export interface ComposeValue {
   readonly tag?: '!reset' | '!override';
 }
 
-export class ComposeError extends Error {
+class ComposeError extends Error {
   readonly value: ComposeValue;
 
   constructor(value: ComposeValue, message: string) {
@@ -53,7 +53,8 @@ export class ComposeFindings {
       return step();
     } catch (error) {
       if (!(error instanceof ComposeError)) throw error;
-      return void this.refuse(error.value, error.message);
+      this.refuse(error.value, error.message);
+      return undefined;
     }
   }
 
