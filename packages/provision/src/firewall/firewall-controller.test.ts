@@ -102,6 +102,15 @@ test("ssh's ports, muster's own and public ones stay open, also if a unit declar
   expect(await enforced(boot())).toBe(all);
 });
 
+test('the port of an sshd that starts after musterd stays open', async () => {
+  const sshPorts: number[] = [];
+  const controller = boot({ sshPorts: async () => [...sshPorts] });
+  await enforced(controller);
+  sshPorts.push(22_222);
+  units.push('Ports=22222');
+  expect(await enforced(controller)).toBe(all);
+});
+
 test('a port stays closed while the old process of its unit may run', async () => {
   const controller = boot();
   await enforced(controller);
@@ -129,6 +138,15 @@ test('a boot without etcd has the last rules, and lets in a server that has move
   expect(await enforced(controller)).toContain('192.0.2.2,192.0.2.77,');
   now += 601_000;
   expect(await enforced(controller)).toBe(all);
+});
+
+test('a revoked server loses its access at once, although it has just called', async () => {
+  const controller = boot();
+  controller.admit('192.0.2.1');
+  await enforced(controller);
+  controller.admit('192.0.2.1');
+  holders.set('s', { address: '192.0.2.1', revoked: { by: 'kim' } });
+  expect(await enforced(controller)).toBe('7452,5432,20001 192.0.2.2,fd00::2');
 });
 
 test('a damaged file or record leaves the ports closed', async () => {

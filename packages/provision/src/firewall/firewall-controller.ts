@@ -44,6 +44,8 @@ export class FirewallController {
   /** These map a port, and the address of a server that has called, to when it was last seen. */
   readonly #declared = new Map<string, { unit: string; port: Port; at: number }>();
   readonly #admitted = new Map<string, number>();
+  /** These addresses of members are never in `#admitted`, where they would outlast a revocation. */
+  #known: readonly string[] = [];
   #sshPorts: readonly number[] = [];
   #updateMachine: MachineRecordUpdater = () => undefined;
   #reported: Report = {};
@@ -80,6 +82,7 @@ export class FirewallController {
   /** Lets in a server that has shown its certificate. Without it, etcd may lack a majority. */
   admit(address: string): void {
     const plain = address.replace(/^::ffff:(?=\d+\.)/, '');
+    if (this.#known.includes(plain)) return;
     const isNew = !this.#admitted.has(plain);
     this.#admitted.set(plain, this.#options.clock.monotonic());
     if (isNew) this.changed();
@@ -129,15 +132,17 @@ export class FirewallController {
       const problem = await host.probe();
       if (problem !== null) throw new Error(problem);
     }
-    if (verifies || !this.#loaded) {
+    if (verifies || !this.#loaded || this.#sshPorts.length === 0) {
       const found = await host.sshPorts();
       // sshd has no ports while it restarts.
       if (found.length > 0) this.#sshPorts = found;
     }
     const known = [...machines.flatMap(({ addresses }) => addresses), ...servers];
+    this.#known = known;
     const peers = hasEtcd ? [tcpPort(musterPorts.peers)] : [];
     for (const [address, at] of this.#admitted)
-      if (clock.monotonic() - at > admittedMs) this.#admitted.delete(address);
+      if (known.includes(address) || clock.monotonic() - at > admittedMs)
+        this.#admitted.delete(address);
     const members = [...known, ...this.#admitted.keys()];
     const rules = { allow, members, closed: [...peers, ...(await this.#unitPorts())] };
     const script = firewallScripts(rules).ordinary;
