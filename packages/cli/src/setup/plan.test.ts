@@ -16,6 +16,7 @@ function fresh(shown: string, changes: Partial<HostFacts> = {}): HostFacts {
     missing: ['haproxy', 'nodejs'],
     isMusterdActive: false,
     isUpgrading: false,
+    takenPorts: [],
     pending: null,
     member: null,
     ...changes,
@@ -110,6 +111,8 @@ test.each<[string, HostFacts[], Partial<SetupWishes>?]>([
   ['a has a newer muster', [member('a', 'server', { muster: 'newer' }), fresh('d')]],
   ['d has the processor arm64', [fresh('d', { architecture: 'arm64' })]],
   ['a is a member whose musterd does not run', [member('a', 'server', { isMusterdActive: false })]],
+  ['d has a program on port 80 and 443', [fresh('d', { takenPorts: [80, 443] })]],
+  ['b has a program on port 80', [member('b', 'server', { ...begun, takenPorts: [80] })]],
   ['d has no apt', [fresh('d', { architecture: '' })]],
   ['d has a damaged membership', [fresh('d', { member: 'damaged' })]],
   ['d runs a musterd', [fresh('d', { isMusterdActive: true })]],
@@ -121,6 +124,11 @@ test('an upgrade whose musterd has not come back is not finished', () => {
   expect(plan([member('a', 'server', { isUpgrading: true })])).toMatchObject([
     { installsMuster: true },
   ]);
+});
+
+test('a host with a web server may join, because the proxy may be limited to other machines', () => {
+  const hosts = [member('a', 'server'), fresh('d', { takenPorts: [80] })];
+  expect(steps(hosts)).toBe('server:null server:join');
 });
 
 test('a new name allows another cluster', () => {

@@ -138,6 +138,7 @@ export function planHosts<T extends HostFacts>(
   const isNew = (host: HostFacts): boolean => host.member === null && host.pending === null;
   refuseIfAny(hosts.filter(isNew).flatMap((host) => clashes(host, cluster)));
   const founds = first.member === null || first.pending?.step === 'init';
+  if (founds) refuseIfAny(hosts.flatMap(takenPortProblems));
   const begunRole = ({ pending }: HostFacts): Role | null =>
     pending === null || pending.step === 'init' ? null : pending.step;
   const servers = new Set([
@@ -172,6 +173,13 @@ export function planHosts<T extends HostFacts>(
       step: facts === first && founds ? 'init' : joins ? 'join' : null,
     };
   });
+}
+
+export function takenPortProblems({ shown, takenPorts }: HostFacts): string[] {
+  if (takenPorts.length === 0) return [];
+  return [
+    `${shown} has a program on port ${takenPorts.join(' and ')}, so the proxy cannot start there: stop that program, or leave this host out`,
+  ];
 }
 
 function clashes(

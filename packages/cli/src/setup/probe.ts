@@ -20,6 +20,8 @@ export interface HostFacts {
   readonly missing: readonly string[];
   readonly isMusterdActive: boolean;
   readonly isUpgrading: boolean;
+  /** Those of the proxy's ports on which another program listens. */
+  readonly takenPorts: readonly number[];
   /** The step that an earlier setup has begun here, and has not finished. */
   readonly pending:
     { readonly step: 'init'; readonly address: string } | { readonly step: Role } | null;
@@ -53,6 +55,10 @@ muster() {
 }
 missing() { for name; do [ "$(state "$name")" = installed ] || echo "$name"; done; }
 architecture() { command -v apt-get >/dev/null && [ -d /run/systemd/system ] && dpkg --print-architecture; }
+taken() {
+  if systemctl --quiet is-active proxy.service; then return; fi
+  for port in 80 443; do ! grep -Eq ":$(printf %04X $port) 0+:0000 0A " /proc/net/tcp{,6} || echo $port; done
+}
 echo "ssh=$0"
 field id cat /etc/machine-id
 field system sed -n 's/^PRETTY_NAME=//p' /etc/os-release
@@ -61,6 +67,7 @@ field addresses hostname -I
 field muster muster "$1"
 field missing missing "\${@:2}"
 field musterd systemctl is-active musterd.service
+field taken taken
 field pending cat ${pendingFile}
 field upgrade ls ${upgradeFile}
 field membership cat /var/lib/muster/membership.json
@@ -96,6 +103,7 @@ export async function probeHost(
     muster: ages.find((age) => age === text('muster')) ?? 'missing',
     missing: words('missing'),
     isUpgrading: text('upgrade') !== '',
+    takenPorts: words('taken').map(Number),
     isMusterdActive: text('musterd') === 'active',
     pending: step === 'init' ? { step, address } : joining,
     member: text('membership') === '' ? null : (tryOrNull(member) ?? 'damaged'),

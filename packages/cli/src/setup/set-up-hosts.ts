@@ -29,6 +29,7 @@ import {
   memberOf,
   planHosts,
   refuse,
+  takenPortProblems,
 } from './plan.ts';
 import type { ClusterFacts, HostPlan, SetupWishes } from './plan.ts';
 import { probeHost, reachableAddresses } from './probe.ts';
@@ -68,6 +69,9 @@ export async function setUpHosts(
   const { hosts, first, address, step } = setup;
   const founds = hosts.some((host) => host.step === 'init');
   terminal.print(planLines(setup).join('\n'));
+  const joining = hosts.filter((each) => each.step === 'join');
+  for (const problem of joining.flatMap(takenPortProblems))
+    terminal.printError(`warning: ${problem}`);
   if (hosts.some((host) => changesOf(host, source).length > 0))
     await confirm(terminal, options, 'Make these changes?');
   await installEverywhere(setup);
@@ -75,7 +79,7 @@ export async function setUpHosts(
     await initOn(first.host, address, step);
     await closePorts(first.host, step);
   }
-  for (const { host, role } of hosts.filter((each) => each.step === 'join'))
+  for (const { host, role } of joining)
     await joinOn(host, { role, address, server: first.host }, step);
   // A failure of one of these two steps does not prevent the other.
   try {
