@@ -1,0 +1,24 @@
+import { Command } from 'commander';
+import type { CommandContext } from '../../connection/context.ts';
+import { addSetupCommand } from './setup.ts';
+
+function parse(...words: string[]): void {
+  const program = new Command().exitOverride().configureOutput({ writeErr: () => {} });
+  addSetupCommand(program, {} as CommandContext);
+  program.commands[0]?.action(() => {});
+  program.parse(['setup', ...words], { from: 'user' });
+}
+
+test('ordinary hosts and packages are accepted', () => {
+  expect(() => parse('kim@a.example:2222', '[::1]:22', '--install=g++,php8.4-fpm')).not.toThrow();
+});
+
+test.each(['a;id', 'a$(id)', '`id`@a', "a'b", 'a\nb', '-oProxyCommand=id', 'root@-v'])(
+  'the host %j is refused',
+  (host) => expect(() => parse('--', host)).toThrow('is invalid'),
+);
+
+test.each(['git;id', 'git$(id)', "git'", 'git,--purge', 'openssh-server-', './a.deb', 'lib*', ''])(
+  'the package %j is refused',
+  (name) => expect(() => parse('a', `--install=${name}`)).toThrow('names of Debian packages'),
+);
