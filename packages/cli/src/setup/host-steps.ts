@@ -40,10 +40,10 @@ if [ -n "$version" ]; then
 fi
 "\${apt[@]}" -q install -- "$@"`;
 
-/** If the cluster has seen the old musterd, this waits until it sees the new one. */
+/** If the old musterd runs, this waits until the cluster sees the new one. */
 const upgradeScript = `
 own() { musterctl --timeout 5 list-machines --full --no-legend --fields=machine,version | grep "^$(cat /etc/machine-id)"; }
-if systemctl --quiet is-active musterd.service && own >/dev/null; then touch ${upgradeFile}; fi
+if systemctl --quiet is-active musterd.service; then touch ${upgradeFile}; fi
 ${installScript}
 [ -e ${upgradeFile} ] || exit 0
 version=$(musterd --version)
@@ -140,10 +140,11 @@ export async function closePorts(server: Host, step: StepReporter): Promise<void
   await server.change(script, { onLine: step(server, 'turning on the firewall') });
 }
 
-/** This is the last step of a new cluster. A proxy that exists keeps its settings. */
+/** This is the last step of a new cluster. A proxy that exists keeps its settings, but has to run. */
 export function deployProxy(server: Host, step: StepReporter): Promise<void> {
-  const script = `units=$(musterctl list-unit-files --no-legend --fields=unit)
-    grep -qx 'proxy.service *' <<<"$units" || musterctl apply --yes --project proxy /usr/share/muster/examples/proxy
+  const script = `cd /; units=$(musterctl list-unit-files --no-legend --fields=unit)
+    if grep -qx 'proxy.service *' <<<"$units"; then musterctl --timeout 120 start proxy.service
+    else musterctl apply --yes --project proxy /usr/share/muster/examples/proxy; fi
     rm ${pendingFile}`;
   return server.change(script, { onLine: step(server, 'deploying the proxy') });
 }

@@ -79,14 +79,17 @@ export async function setUpHosts(
     await initOn(first.host, address, step);
     await closePorts(first.host, step);
   }
-  for (const { host, role } of joining)
-    await joinOn(host, { role, address, server: first.host }, step);
-  // A failure of one of these two steps does not prevent the other.
   try {
+    for (const { host, role } of joining)
+      await joinOn(host, { role, address, server: first.host }, step);
     if (founds) await deployProxy(first.host, step);
-  } finally {
-    await saveLogin(setup);
+  } catch (error) {
+    // The login keeps a later run with other hosts from starting a second cluster.
+    const founder = hosts.filter(({ host }) => host === first.host);
+    if (founds) await saveLogin({ ...setup, hosts: founder }).catch(() => {});
+    throw error;
   }
+  await saveLogin(setup);
   for (const { shown, replaces } of hosts.filter((each) => each.replaces !== null))
     terminal.print(
       `${shown} replaces a lost server. Restore the data of its sticky units, and run: musterctl machine forget ${replaces}`,

@@ -61,6 +61,21 @@ test('a page is served over HTTPS, after a deploy through the stored tunnel', as
   await untilText(() => laptop.sh(page), 'Notes');
 });
 
+test('an unfinished run does not call the cluster ready while its proxy fails', async () => {
+  await laptop.sh('musterctl stop proxy');
+  await lab.sh(
+    1,
+    'echo init 192.168.77.1 >/var/lib/muster/setup-step; chmod 700 /usr/sbin/haproxy',
+  );
+  expect(await laptop.try('musterctl setup --yes m1 m2')).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('proxy.service'),
+  });
+  await lab.sh(1, 'chmod 755 /usr/sbin/haproxy');
+  await laptop.sh('musterctl restart proxy');
+  expect(await laptop.sh('musterctl setup --yes m1 m2')).toContain('The cluster is ready');
+});
+
 test('a host that is named alone starts no second cluster', async () => {
   expect(await laptop.try('musterctl setup --yes m3')).toMatchObject({
     status: 1,
