@@ -33,7 +33,7 @@ test('only an accepted revision stores secrets, and no default replaces one unas
   expect(await storedValues()).toEqual([]);
   await applyWithTarget();
   put({ '.env': '' });
-  expect((await apply()).err).toContain('app was deployed with KEY, which is missing here');
+  expect((await apply()).err).toContain('the last apply had KEY');
   expect(await apply('--force', '--adopt')).toMatchObject({ status: 0 });
   expect(await storedValues()).toEqual(['KEY=sword']);
 });

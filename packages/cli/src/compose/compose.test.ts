@@ -8,6 +8,7 @@ import { formatProblem } from '../directory/problems.ts';
 import { writeFiles } from '../testing/write-files.ts';
 import { findComposeLayers } from './find-layers.ts';
 import { readComposeDirectory } from './read-compose.ts';
+import { findLosses } from './translate-project.ts';
 import { ComposeFindings } from './values.ts';
 import { interpolate, parseEnvFile } from './variables.ts';
 
@@ -29,6 +30,7 @@ function read(text: string, files: Record<string, string> = {}, options = {}) {
     all.map((each) => formatProblem(each).replaceAll(`${root}/`, ''));
   const textOf = (name: string) => units.find((unit) => unit.name === name)?.text ?? '';
   return {
+    translation,
     names: units.map(({ name }) => name),
     web: textOf('p-web.service'),
     target: textOf('p-compose.target'),
@@ -75,7 +77,9 @@ test.each(['A=x$sword', 'A="sword', 'sword fish'])(
 );
 
 test.each([
-  ['', 'Image=docker.io/library/web:1\nNetwork=p_default.network:alias=web\n'],
+  ['', 'Image=docker.io/library/web:1\n'],
+  ['user: "1000"', 'ip_unprivileged_port_start=0'],
+  ['volumes: [./.config:/c]', 'Volume=p_dir--config:/c'],
   ['container_name: site', 'alias=web,alias=site'],
   ['environment: { A: a b%$$ }', 'Environment="A=a b%%$$"'],
   [`command: a "b c" '' d\\ e`, 'Exec=a "b c" ${COMPOSE_EMPTY} "d e"'],
@@ -114,6 +118,8 @@ test.each([
   ['volumes: [./full/file:/data]', 'is no folder'],
   ['volumes: [./a:/a, ./a/b:/b:ro]', 'overlaps with ./a/b'],
   ['volumes: [/run/docker.sock:/s]', 'no Docker to control'],
+  ['volumes: [./db.sqlite:/db]', 'is no folder'],
+  ['tmpfs: /x:uid=1', 'mode=1777'],
   ['depends_on: [db]', 'there is no service db'],
   ['depends_on: [web]', 'wait for each other'],
   ['deploy: { replicas: 2 }', 'write 0 or 1'],
@@ -210,4 +216,16 @@ test('no value adds a line to a unit, or swallows one', () => {
     ),
   );
   fc.assert(property, { numRuns: 50 });
+});
+
+test.each([
+  ['user: ${A:-default}', 'user: ${A:-default}', /A, which is missing or empty/],
+  ['user: $A', 'user: other', /^$/],
+  ['volumes: [./a:/a]', 'volumes: [./b:/a]', /p_dir-a any more, and p_dir-b is new/],
+  ['volumes: [./a:/a]', '', /p_dir-a any more/],
+  ['volumes: [./a:/a, ./b:/b]', 'volumes: [./a:/a]', /^$/],
+  ['volumes: [./a:/a:ro]', 'volumes: [./a:/a]', /would become an empty volume/],
+])('after %j, %j with an empty variable loses %s', (before, after, loss) => {
+  const target = parseUnitFile(read(web(before), { '.env': 'A=a' }).target);
+  expect(findLosses(target, read(web(after), { '.env': 'A=' }).translation).join()).toMatch(loss);
 });

@@ -7,6 +7,7 @@ import type { ComposeValue } from './values.ts';
 const completed = 'service_completed_successfully';
 /** systemd's default start timeout, which remains for podman after the wait for dependencies. */
 const startSeconds = 90;
+const activeSeconds = 30;
 
 export function isScaledToZero(service: ComposeValue): boolean {
   return (valueAt(service, 'deploy', 'replicas') ?? valueAt(service, 'scale'))?.text === '0';
@@ -32,7 +33,8 @@ export function addSupervision(unit: UnitBuilder): void {
   const isJob = isOnce || isAwaited(unit, completed);
   const check = unit.get('healthcheck');
   if (isJob) {
-    unit.add(definition, 'Service', { Type: 'oneshot', RemainAfterExit: 'yes' });
+    // If a job that others require stayed active, its next run would stop them.
+    unit.add(definition, 'Service', { Type: 'oneshot', RemainAfterExit: isOnce ? 'no' : 'yes' });
     // Compose repeats a job at each `up`.
     unit.addDefault(definition, 'Once', 'no');
   } else if (check ? !isHealthCheckOff(check) : isAwaited(unit, 'service_healthy')) {
@@ -53,7 +55,8 @@ export function addSupervision(unit: UnitBuilder): void {
 
 /**
  * Translates `depends_on`. The dependent service waits for a condition itself: `Requires=` would
- * restart it with its dependency, and `Notify=healthy` would kill a database in a long recovery.
+ * restart it with its dependency, `Wants=` would start a database that was stopped on purpose, and
+ * `Notify=healthy` would kill one in a long recovery.
  */
 export function addDependencies(unit: UnitBuilder): void {
   const { project, definition } = unit;
@@ -70,21 +73,23 @@ export function addDependencies(unit: UnitBuilder): void {
     const expected = `service_started, service_healthy or ${completed}`;
     const condition = fields.condition && textLike(fields.condition, conditions, expected);
     const stem = `${project.name}-${name}`;
+    const isEnforced = isRequired && (condition ?? 'service_started') !== 'service_started';
     const waitFor = (test: string, seconds: number): void => {
       const loop = `sh -c 'until ${test}; do sleep 1; done'`;
       unit.add(item, 'Service', {
-        ExecStartPre: isRequired ? loop : `-timeout ${seconds} ${loop}`,
+        ExecStartPre: isEnforced ? loop : `-timeout ${seconds} ${loop}`,
       });
       waitSeconds += seconds;
     };
     unit.add(item, 'Unit', { After: `${stem}.service` });
     if (isTrue(fields.restart)) unit.add(item, 'Unit', { PartOf: `${stem}.service` });
-    if (condition !== completed) unit.add(item, 'Unit', { Wants: `${stem}.service` });
-    else if (isTrue(valueAt(other, 'x-muster', 'Once'))) {
-      unit.add(item, 'Unit', { Requires: `${stem}.service` });
-      unit.add(item, 'X-Fleet', { MachineOf: `${stem}.service` });
-    } else waitFor(`systemctl is-active -q $\${MUSTER_PREFIX}${stem}.service`, startSeconds);
-    if (condition !== 'service_healthy') return;
+    if (isTrue(valueAt(other, 'x-muster', 'Once'))) {
+      if (condition === completed) unit.add(item, 'Unit', { Requires: `${stem}.service` });
+      return unit.add(item, 'X-Fleet', { MachineOf: `${stem}.service` });
+    }
+    // `After=` alone orders only starts that are queued together.
+    if (condition !== 'service_healthy')
+      return waitFor(`systemctl is-active -q $\${MUSTER_PREFIX}${stem}.service`, activeSeconds);
     const check = valueAt(other, 'healthcheck');
     // The export of a built image loses its HEALTHCHECK.
     if (check ? isHealthCheckOff(check) : valueAt(other, 'build'))

@@ -54,7 +54,8 @@ export class ComposeProject {
 
   readonly lookup = (name: string): string | undefined => {
     const value = this.#variable(name);
-    this.inputs.set(name, value !== undefined);
+    // CI services pass a missing secret as an empty variable.
+    this.inputs.set(name, Boolean(value));
     return value;
   };
 

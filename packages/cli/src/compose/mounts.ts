@@ -16,7 +16,8 @@ export interface Mount {
 
 /** Only the name decides, so that the result is the same on a computer that lacks the file. */
 const configurationFile =
-  /\.(?:sh|sql|conf|config|cfg|cnf|ini|toml|ya?ml|xml|json|properties|template)$|\/Caddyfile$/;
+  /[^/]\.(?:sh|sql|conf|config|cfg|cnf|ini|toml|ya?ml|xml|properties|template)$|\/Caddyfile$/;
+const dataFile = /\.(?:json|db|sqlite3?)$/;
 const placeholderFile = /^\.(?:gitkeep|keep|gitignore|DS_Store)$/;
 
 /** Parses `volumes`. A later mount replaces an earlier one with the same target. */
@@ -72,7 +73,7 @@ export function classifyRelativePaths(project: ComposeProject, mounts: readonly 
     const [path, key] = [project.resolve(source), volumeKeyOf(source)];
     const entries = tryOrNull(() => project.tree.list(path));
     const ship = 'add :ro to ship it read-only';
-    if (entries === null && project.exists(path))
+    if (dataFile.test(source) || (entries === null && project.exists(path)))
       refuse(item, `${source} is no folder: ${ship}, or mount a named volume at the folder above`);
     if (entries?.some(({ name }) => !placeholderFile.test(name)))
       refuse(

@@ -10,6 +10,9 @@ const addressOf = (value: ComposeValue): string => textLike(value, /^[\da-f.:/]+
 export function addNetworks(unit: UnitBuilder, files: Map<string, UnitBuilder>): void {
   const { project, definition } = unit;
   const mode = unit.get('network_mode');
+  // As in Docker, any user may listen on port 80.
+  if (mode?.text !== 'host')
+    unit.add(definition, 'Container', { Sysctl: 'net.ipv4.ip_unprivileged_port_start=0' });
   if (mode) {
     const Network = textLike(mode, /^(?:host|none|bridge)$/, 'host, none or bridge, or remove it');
     if (Network === 'host')

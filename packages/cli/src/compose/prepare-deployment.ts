@@ -1,7 +1,6 @@
 import { cpSync, existsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import type { ApiClient } from '@muster/client';
-import { optionValues, serializeUnitFile } from '@muster/core';
+import { serializeUnitFile } from '@muster/core';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { musterYamlFileName } from '../directory/file-names.ts';
@@ -13,7 +12,7 @@ import { confirm } from '../output/confirm.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import { buildImages } from './build-images.ts';
 import type { ComposeDirectory } from './read-compose.ts';
-import { composeTargetName } from './translate-project.ts';
+import { composeTargetName, findLosses } from './translate-project.ts';
 import type { Translation } from './translate-project.ts';
 
 interface PrepareOptions {
@@ -46,7 +45,11 @@ export async function prepareComposeDeployment(
     );
   }
   const prefix = environment?.prefix ?? '';
-  if (!options.force) await assertNothingLost(context.connect(), prefix + project, translation);
+  const deployed = await context.connect().unit(composeTargetName(prefix + project));
+  const losses = deployed === null ? [] : findLosses(deployed, translation).map(escapeControls);
+  if (losses.length > 0 && !options.force)
+    throw new CommandFailedError(losses.map((each) => `${each}, or say --force`).join('\n'));
+  for (const loss of losses) terminal.printError(`warning: ${loss}`);
   const images = await buildImages(context, project, translation.builds);
   for (const warning of warnings) terminal.printError(`warning: ${formatProblem(warning)}`);
   if (options.writeUnits)
@@ -73,28 +76,6 @@ export function composeSourceLocator(
       return { path: resolve(folder, source), listing: listDiskSource(image) };
     },
   };
-}
-
-/** A default must not replace a password just because this computer lacks `.env`. */
-async function assertNothingLost(client: ApiClient, name: string, { project, paths }: Translation) {
-  const deployed = (await client.unit(composeTargetName(name))) ?? { options: [] };
-  const changed = (key: string, now: ReadonlyMap<string, boolean>, to: boolean): string[] =>
-    optionValues(deployed, 'X-Compose', key).filter((each) => now.get(each) === to);
-  const reasons = [
-    ...changed('Input', project.inputs, false).map(
-      (input) => `${name} was deployed with ${input}, which is missing here: provide it`,
-    ),
-    ...changed('VolumePath', paths, false).map(
-      (path) => `${path} is a volume, and shipped files would hide its data: remove :ro`,
-    ),
-    ...changed('ShippedPath', paths, true).map(
-      (path) => `${path} is shipped, and would become an empty volume: add :ro`,
-    ),
-  ];
-  if (reasons.length === 0) return;
-  throw new CommandFailedError(
-    reasons.map((each) => escapeControls(`${each}, or say --force`)).join('\n'),
-  );
 }
 
 /** Writes the units beside the Compose file, where their relative paths mean the same. */

@@ -131,7 +131,14 @@ export const addServiceKeys = mapping({
   dns_opt: flag('dns-option'),
   dns_search: flag('dns-search'),
   extra_hosts: addExtraHosts,
-  tmpfs: flag('tmpfs'),
+  tmpfs: (unit, value) =>
+    itemsOf(value).forEach((item) =>
+      unit.addFlag(
+        item,
+        'tmpfs',
+        textLike(item, /^(?!.*[:,][ug]id=)/, 'mode=1777 for uid and gid'),
+      ),
+    ),
   shm_size: (unit, value) => unit.addFlag(value, 'shm-size', sizeOf(value)),
   pid: (unit, value) => unit.addFlag(value, 'pid', textLike(value, /^host$/, 'host')),
   ipc: (unit, value) => unit.addFlag(value, 'ipc', textLike(value, /^host$/, 'host')),

@@ -1,4 +1,5 @@
-import { isSystemdTrue, lastOption, localDataMounts } from '@muster/core';
+import { isSystemdTrue, lastOption, localDataMounts, optionValues } from '@muster/core';
+import type { UnitFile } from '@muster/core';
 import { addEnvironment, addSecretFiles } from './environment.ts';
 import { addImage } from './images.ts';
 import type { BuildMode, ImageBuild } from './images.ts';
@@ -16,6 +17,8 @@ export interface Translation {
   readonly builds: readonly ImageBuild[];
   /** Whether each relative path of a mount is a volume. */
   readonly paths: ReadonlyMap<string, boolean>;
+  /** The volumes and paths on the machine that the services write to. */
+  readonly data: readonly string[];
 }
 
 /** All services follow this unit, so a project keeps its machine whichever services come and go. */
@@ -58,11 +61,39 @@ export function translateProject(project: ComposeProject, mode: BuildMode): Tran
   target.add(top, 'Unit', { Description: 'Keeps the services of a Compose project together' });
   if (units.some((unit) => isSystemdTrue(lastOption(unit, 'X-Fleet', 'Sticky'))))
     target.add(top, 'X-Fleet', { Sticky: 'yes' });
-  // The next apply compares itself with these lines.
+  const data = units.flatMap((unit) => localDataMounts(unit, '')).map(({ source }) => source);
+  // `findLosses` reads these lines at the next apply.
   const notes = [
+    ...data.map((source) => ['Data', source]),
     ...[...project.inputs].flatMap(([name, exists]) => (exists ? [['Input', name]] : [])),
     ...[...paths].map(([path, isVolume]) => [isVolume ? 'VolumePath' : 'ShippedPath', path]),
   ].sort((a, b) => (a.join() < b.join() ? -1 : 1));
   findings.each(notes, ([key = '', value = '']) => target.add(top, 'X-Compose', { [key]: value }));
-  return { project, files, builds, paths };
+  return { project, files, builds, paths, data };
+}
+
+/** Says which values and data of the deployed version a project would lose, each with a remedy. */
+export function findLosses(target: UnitFile, { project, paths, data }: Translation): string[] {
+  const noted = (key: string): string[] => optionValues(target, 'X-Compose', key);
+  const added = data.find((each) => !noted('Data').includes(each));
+  // Without any data, the project could leave the machine that has the old ones.
+  const isSuspect = added !== undefined || data.length === 0;
+  const instead = added === undefined ? '' : `, and ${added} is new`;
+  return [
+    ...noted('Input')
+      .filter((each) => project.inputs.get(each) === false)
+      .map((input) => `the last apply had ${input}, which is missing or empty here: provide it`),
+    ...noted('VolumePath')
+      .filter((each) => paths.get(each) === false)
+      .map((path) => `${path} is a volume, and shipped files would hide its data: remove :ro`),
+    ...noted('ShippedPath')
+      .filter((each) => paths.get(each) === true)
+      .map((path) => `${path} is shipped, and would become an empty volume: add :ro`),
+    ...noted('Data')
+      .filter((each) => isSuspect && !data.includes(each))
+      .map(
+        (source) =>
+          `no service writes to ${source} any more${instead}: restore its mount or profile`,
+      ),
+  ];
 }

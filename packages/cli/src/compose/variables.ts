@@ -87,8 +87,8 @@ export function parseEnvFile(
       bare?.replace(/ #.*/s, '').trimEnd();
     const expanded = source === undefined ? undefined : interpolate(source, lookup);
     if (expanded?.problem !== undefined) {
-      const remedy = 'set that, or keep the $ with single quotes around the value';
-      findings.refuse(place, `${name} is over 128 KiB, or uses an unset variable: ${remedy}`);
+      const remedy = 'to keep a $, put single quotes around the value';
+      findings.refuse(place, `${name} uses an unset variable, or is over 128 KiB: ${remedy}`);
     }
     const value = expanded?.text ?? single?.replaceAll("\\'", "'") ?? outer(name);
     if (value !== undefined) values.set(name, { ...place, text: value, isSecret: true });

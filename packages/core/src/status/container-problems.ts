@@ -37,7 +37,7 @@ export const findUnkeptVolumes: ProblemFinder = ({ snapshot }) => {
       subject,
       title: `${subject} loses the data in ${shortList(paths)} when it stops`,
       why: 'Its image declares that path as a VOLUME, and the unit mounts nothing exactly there.',
-      remedy: `Copy the data out first (podman cp), then add Volume=NAME:${paths[0]}. If they may be lost, add Volume=${paths[0]} or Sticky=no.`,
+      remedy: `Copy the data out first (podman cp), then add Volume=NAME:${paths[0]}. If they may be lost, add Volume=${paths[0]} or Sticky=no. In a Compose file, use "volumes", or "Sticky: no" in x-muster.`,
       ...affected(group),
     };
   });

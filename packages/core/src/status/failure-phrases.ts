@@ -88,7 +88,8 @@ export function describeFailedOutcome(state: UnitState, startMs?: number): strin
     if (state.check?.hasPassed !== false || startMs === undefined) return phrase;
     return `${phrase}, for ${formatTimeSpan(startMs)} (CheckStartSec=)`;
   }
-  if (condition === 'ended') return 'it has ended, which only Type=oneshot should';
+  if (condition === 'ended')
+    return 'it has ended, which only Type=oneshot (in a Compose file, Once: yes in x-muster) should';
   if (condition === 'unknown')
     return `it ended while musterd was not running, so its result is not known; musterctl start ${unit} runs it again`;
   if (condition === 'skipped') {

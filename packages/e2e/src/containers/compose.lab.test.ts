@@ -123,6 +123,22 @@ describe('[nightly]', () => {
     for (const { name } of applications) await ctl(`destroy --yes --project ${name}`);
   });
 
+  test('a failed migration with Once leaves its dependent running', async () => {
+    const apply = async (status: number): Promise<string> => {
+      const common = { image: `${registry}/web:1`, init: true, environment: { status } };
+      const migrate = { ...common, command: `sh -c 'exit ${status}'`, 'x-muster': { Once: 'yes' } };
+      const depends_on = { migrate: { condition: 'service_completed_successfully' } };
+      const services = { migrate, web: { ...common, user: '1000', depends_on } };
+      await put('once', { 'compose.yaml': JSON.stringify({ name: 'once', services }) });
+      return ctl('apply --yes --atomic once');
+    };
+    await apply(0);
+    const before = await cluster.running(['once-web.service']);
+    await expect(apply(1)).rejects.toThrow('The units of revision 1 are back');
+    expect(before).toHaveLength(1);
+    expect(await cluster.running(['once-web.service'])).toEqual(before);
+  });
+
   test('odd values arrive unchanged, and a project without data fails over whole', async () => {
     const odd = [
       '',
@@ -138,6 +154,7 @@ describe('[nightly]', () => {
     const values = [...plain, ...odd.map((_, i) => `\${S${i}}`)];
     const services = {
       odd: {
+        depends_on: ['web'],
         image: debianImage,
         init: true,
         entrypoint: ['sh', '-c', 'printf "%s|" "$$@" >/args; exec sleep 1d', '-'],
