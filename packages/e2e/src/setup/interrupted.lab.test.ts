@@ -72,7 +72,7 @@ test('an unfinished run does not call the cluster ready while its proxy fails', 
     stderr: expect.stringContaining('proxy.service'),
   });
   await lab.sh(1, 'chmod 755 /usr/sbin/haproxy');
-  await laptop.sh('musterctl restart proxy');
+  await untilText(() => laptop.sh('musterctl list-units -o json proxy'), /(?:"passing".*){2}/s);
   expect(await laptop.sh('musterctl setup --yes m1 m2')).toContain('The cluster is ready');
 });
 
