@@ -29,6 +29,7 @@ test.each([
   },
   { seed: 20106, scenario: 'rollouts', what: 'an instance passes its check only for a moment' },
   { seed: 20190, scenario: 'blue-green', what: 'an undo to a version that has become unhealthy' },
+  { seed: 90121, scenario: 'blue-green', what: 'a route is removed, and added during that move' },
 ] as const)('seed $seed of $scenario violates nothing: $what', async ({ seed, scenario }) => {
   const options = { seed, scenario, minutes: 0.5, without: new Set<never>(), print: null };
   const { violation, trace } = await simulate(options);

@@ -54,7 +54,13 @@ export class ServingChecker {
     const others = [...this.#servedUntil].flatMap(([other, { until, routes }]) =>
       other !== key && until > clock.monotonic() - lagMs ? routes : [],
     );
-    const wanted = routesIn(records.textAt(`unit/${unit}`));
+    // A move may be carrying out a file that removes a route, while a later file adds it again.
+    const successors = [...this.#running.keys()].filter(
+      (each) => each.endsWith(`/${unit}`) && each !== `assignment/${machine}/${unit}`,
+    );
+    const wanted = routesIn(records.textAt(`unit/${unit}`)).filter((route) =>
+      successors.every((each) => routesIn(records.textAt(each)).includes(route)),
+    );
     const lost = own.routes.find((route) => wanted.includes(route) && !others.includes(route));
     if (lost === undefined) count('moves and rollbacks of copies that served');
     else
