@@ -38,6 +38,7 @@ function newerOptions(files: readonly NewFile[]): ReadonlyMap<VersionedFeature, 
     if (!phrases.has('blueGreen') && facts.isBlueGreen)
       phrases.set('blueGreen', `${name} has Strategy=blue-green`);
     if (text?.includes('\nPublicPorts=')) phrases.set('firewall', `${name} has PublicPorts=`);
+    if (text?.includes('\nRouteReuse=')) phrases.set('routeReuse', `${name} has RouteReuse=`);
     const option = phrases.has('checks') ? undefined : facts.checksOption;
     if (option !== undefined) phrases.set('checks', `${name} has ${option}=`);
   }

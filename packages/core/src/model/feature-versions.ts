@@ -32,6 +32,7 @@ const firstVersions = {
   forgetRuns: 16,
   packages: 17,
   firewall: 18,
+  routeReuse: 19,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -47,8 +47,9 @@ export interface Capacity {
  * - 16: `isAtomic` in `revision/<project>/<n>`, and `notUndone` in `project/<name>`
  * - 17: `packages/<group>`, and `packages` in a machine's `system`
  * - 18: `firewall`
+ * - 19: `hasReuse` in routes
  */
-export const recordVersion = 18;
+export const recordVersion = 19;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

@@ -36,6 +36,8 @@ export interface RoutePath extends RouteAccessRules {
   readonly hasAffinity?: true | undefined;
   /** `RouteTimeoutSec=`. */
   readonly timeoutMs?: number | undefined;
+  /** `RouteReuse=yes`. Connections are reused only while all serving copies have it. */
+  readonly hasReuse?: true | undefined;
 }
 
 /** One line `Route=` of a unit. */

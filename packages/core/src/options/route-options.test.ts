@@ -54,6 +54,7 @@ test.each([
   [`${proxy};RouteAllow=::1`, 'would protect nothing'],
   [`${routed};[Service];RouteAuth=users`, 'would protect nothing'],
   [`${routed};RouteAffinity=yes`, 'write cookie or none'],
+  [`${routed};RouteReuse=get`, 'neither yes nor no'],
   [`${routed};RouteProtocol=grpc`, 'write h2c or http'],
   [`${routed};RouteTimeoutSec=0`, 'is too short'],
   [`${routed};RouteRedirectFrom=a.test`, 'is also in Route='],

@@ -19,6 +19,7 @@ export const routeOptionNames = [
   'RouteAffinity',
   'RouteProtocol',
   'RouteTimeoutSec',
+  'RouteReuse',
 ] as const;
 
 /** The options of the proxy's unit that say how it learns a client's address. */
@@ -52,10 +53,14 @@ export function applyRouteOptions(
   };
   const span = timeSpanOptionReader((option) => lastFleetLine(file, option), problems);
   const timeoutMs = span('RouteTimeoutSec', 1000);
+  const reuse = lastFleetLine(file, 'RouteReuse') ?? 'no';
+  const hasReuse = parseSystemdBoolean(reuse);
+  if (hasReuse === null) problems.push(`RouteReuse=${reuse} is neither yes nor no`);
   const settings = {
     ...(has('RouteAffinity', 'cookie', 'none') && { hasAffinity: true as const }),
     ...(has('RouteProtocol', 'h2c', 'http') && { isH2c: true as const }),
     ...(timeoutMs !== null && { timeoutMs: Math.ceil(timeoutMs) }),
+    ...(hasReuse === true && { hasReuse }),
   };
   const all = [...routes, ...readRedirects(routes, source, problems)];
   const rules = readAccessRules(source, all.length);
@@ -65,6 +70,8 @@ export function applyRouteOptions(
   const warnings = plain
     ? [`RouteAuth= lets passwords travel unencrypted to http://${plain.host}: leave out "http://"`]
     : [];
+  if (settings.hasReuse && (settings.hasAffinity ?? settings.isH2c))
+    warnings.push('RouteReuse= has no effect with RouteAffinity=cookie or RouteProtocol=h2c');
   return { routes: all.map((route) => ({ ...route, ...rules, ...settings })), problems, warnings };
 }
 

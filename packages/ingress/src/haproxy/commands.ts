@@ -1,3 +1,5 @@
+import { formatSlotCommand } from './reuse.ts';
+import type { ReuseSlot, SlotCommand } from './reuse.ts';
 import {
   backendServerName,
   backupServerNames,
@@ -19,6 +21,8 @@ export interface HaproxyRuntimeState {
   readonly backends: ReadonlyMap<string, ReadonlyMap<string, boolean>>;
   /** Maps each backend to the `IP:PORT` of its backup server. */
   readonly backupAddresses: ReadonlyMap<string, string>;
+  /** The slots of the routes with `RouteReuse=yes`, by their main backend. */
+  readonly slots?: ReadonlyMap<string, readonly ReuseSlot[]>;
 }
 
 /** HAProxy 2.6 applies these pool defaults to servers in its file, but not after `add server`. */
@@ -38,6 +42,7 @@ export type HaproxyCommand =
       readonly backend: string;
       readonly to: Pick<BackendServer, 'ip' | 'port'>;
     }
+  | SlotCommand
   | { readonly type: 'leave' }
   | { readonly type: 'stay' };
 
@@ -82,6 +87,7 @@ export function commandsToSyncServers(
 export function formatHaproxyCommand(command: HaproxyCommand): string {
   if (command.type === 'leave') return 'add acl #1 yes';
   if (command.type === 'stay') return 'del acl #1 yes';
+  if (command.type === 'slot') return formatSlotCommand(command);
   if (command.type === 'point-backup') {
     const { backend, to } = command;
     const address = `addr ${to.ip} port ${to.port}`;
@@ -105,16 +111,22 @@ export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
   if (hash === undefined) return null;
   const backends = new Map<string, Map<string, boolean>>();
   const backupAddresses = new Map<string, string>();
+  const slots = new Map<string, ReuseSlot[]>();
   const rows = answer.matchAll(
-    /^\d+ ((?:host|path):\S+) \d+ (\S+) (\S+) \d+ (\d+) (?:\S+ ){11}(\d+) /gm,
+    /^\d+ (reuse:)?((?:host|path):\S+) \d+ (\S+) (\S+) \d+ (\d+) (?:\S+ ){11}(\d+) /gm,
   );
-  for (const [, backend = '', server = '', ip = '', adminState, port] of rows) {
-    if (server === dummyServerName)
-      backupAddresses.set(backend, backendServerName({ ip, port: Number(port) }));
+  for (const [, reuse, backend = '', server = '', ip = '', adminState, port] of rows) {
+    const address = (): string => backendServerName({ ip, port: Number(port) });
+    // The lowest bit of srv_admin_state stands for maintenance.
+    const isEnabled = Number(adminState) % 2 === 0;
+    if (reuse !== undefined && server.startsWith('slot')) {
+      const slot = { name: server, address: address(), isEnabled };
+      slots.set(backend, [...(slots.get(backend) ?? []), slot]);
+    }
+    if (server === dummyServerName) backupAddresses.set(backend, address());
     if (!/^(?:h2c-)?(?:hold|[\da-f:.]+:\d+)$/.test(server)) continue;
     const servers = backends.get(backend) ?? new Map<string, boolean>();
-    // The lowest bit of srv_admin_state stands for maintenance.
-    backends.set(backend, servers.set(server, Number(adminState) % 2 === 0));
+    backends.set(backend, servers.set(server, isEnabled));
   }
-  return { hash, isLeaving: /^0x[\da-f]+ yes$/m.test(answer), backends, backupAddresses };
+  return { hash, isLeaving: /^0x[\da-f]+ yes$/m.test(answer), backends, backupAddresses, slots };
 }

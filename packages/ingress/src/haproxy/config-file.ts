@@ -10,6 +10,13 @@ import {
 import type { RoutePath, TrustedProxies } from '@muster/core/routes';
 import { forwardedHeaderLines, networkAclLines, trustedConnectionLines } from './client-address.ts';
 import {
+  hasReuseBackend,
+  noReuseAclLines,
+  reuseBackendOf,
+  reuseRoutingLines,
+  reuseServerLines,
+} from './reuse.ts';
+import {
   backendNameOf,
   backendServerName,
   backupServerNames,
@@ -166,6 +173,7 @@ function sections(
     targets: redirectTargets(hosts),
     guarded: new Set(guarded.map(({ host }) => host)),
     limit: connectionLimit(own),
+    runtime: site.runtime,
   };
   return [
     section('global', [
@@ -342,6 +350,8 @@ function routing(
   hosts: readonly ProxyVirtualHost[],
   directives: ReadonlyMap<string, string>,
 ): Line[] {
+  const limit = connectionLimit(directives);
+  const hasReuse = hosts.some(({ paths }) => paths.some((route) => route.hasReuse));
   return [
     "acl grpc req.fhdr(content-type) -m reg '^application/grpc($|[+;])'",
     'http-request del-header x-forwarded- -m beg unless relayed',
@@ -357,12 +367,19 @@ function routing(
     // After a reload, the old HAProxy process relays to the new one, as its servers are frozen.
     'use_backend newest-grpc if { stopping } !leaving grpc',
     'use_backend newest if { stopping } !leaving',
+    ...(hasReuse ? noReuseAclLines(limit) : []),
     ...hosts.flatMap(({ host, paths }) =>
-      paths.map(
-        ({ path }) =>
-          path !== '/' &&
-          `use_backend ${backendNameOf(routeKey({ host, path }))} if { var(txn.host) -m str ${host} } { path,concat(/) -m beg ${path}/ }`,
-      ),
+      paths.flatMap((route) => {
+        const { path } = route;
+        const name = backendNameOf(routeKey({ host, path }));
+        const below = path === '/' ? '' : ` { path,concat(/) -m beg ${path}/ }`;
+        const matches = `{ var(txn.host) -m str ${host} }${below}`;
+        const reuses = hasReuseBackend(route, directives.get(host));
+        return [
+          ...(reuses ? reuseRoutingLines(name, matches, limit) : []),
+          path !== '/' && `use_backend ${name} if ${matches}`,
+        ];
+      }),
     ),
     'use_backend host:%[var(txn.host)]',
     'default_backend unknown',
@@ -386,6 +403,7 @@ interface BackendContext {
   readonly passwords: readonly PasswordFile[];
   /** HAProxy's `maxconn`. */
   readonly limit: number;
+  readonly runtime: string;
 }
 
 function backends(served: ProxyVirtualHost, context: BackendContext, directives = ''): string[] {
@@ -395,7 +413,7 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
       ? answer(503, 'This host has no certificate yet.')
       : 'http-request redirect scheme https code 308';
   const isCustom = ownCheckOrServer.test(directives);
-  return paths.map((route) => {
+  return paths.flatMap((route) => {
     const { path, wasPlain = false, redirectTo = '', timeoutMs } = route;
     const isPlain = route.isPlain || (wasPlain && certificate === null);
     const name = backendNameOf(routeKey({ host, path }));
@@ -403,7 +421,7 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
     // A host without directives must not serve the pages of a target that has some.
     const mustRedirect = directives === '' && context.guarded.has(redirectTo);
     const isRedirected = mustRedirect || context.targets.has(redirectTo);
-    return section(`backend ${name}`, [
+    const rules = [
       ...(isRedirected ? redirect(redirectTo, route.isPlain) : []),
       !isPlain && `${withoutTls} unless { req.hdr(x-forwarded-proto) -m str https }`,
       isClosed && `${answer(503, 'The directives of this host are not loaded.')} ${always}`,
@@ -413,10 +431,16 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
       ...(route.hasAffinity && !ownCookie.test(directives) ? affinity(name, isPlain) : []),
       // Without this, a check of a dead machine would hang for a whole interval.
       !isCustom && 'timeout check 1s',
+    ];
+    const main = section(`backend ${name}`, [
+      ...rules,
       ...serverLines(table, isCustom),
       ...backupLines(table, route.hasAffinity === true || ownCookie.test(directives)),
       directives && withDynamicCookie(directives, host),
     ]);
+    if (!hasReuseBackend(route, directives)) return main;
+    const servers = reuseServerLines(name, digest(name), context.runtime);
+    return [main, section(`backend ${reuseBackendOf(name)}`, [...rules, ...servers, directives])];
   });
 }
 

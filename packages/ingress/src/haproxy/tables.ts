@@ -5,7 +5,7 @@ import { backendsByRoute, activeBackends, fallbackBackend } from '@muster/core/r
 
 export type BackendServer = Pick<
   RouteBackend,
-  'unit' | 'machine' | 'ip' | 'port' | 'isH2c' | 'rules'
+  'unit' | 'machine' | 'ip' | 'port' | 'isH2c' | 'hasReuse' | 'rules'
 >;
 
 export interface BackendTable {
@@ -74,11 +74,13 @@ export const h2cServerOptions = 'proto h2 pool-max-conn 0';
 /**
  * Makes HAProxy leave out a server that refuses connections, until it accepts one again. HAProxy
  * pauses between retries only if at most one server is left, so without this a request would use
- * up its retries at once, and never reach the backup server. With the default weight of 1, the
- * hash ring of `balance source` is too coarse to spread clients evenly.
+ * up its retries at once, and never reach the backup server.
  */
-const usualOptions =
-  'weight 100 check inter 60s fastinter 250ms downinter 250ms rise 1 observe layer4 error-limit 3 on-error mark-down';
+export const connectionCheckOptions =
+  'check inter 60s fastinter 250ms downinter 250ms rise 1 observe layer4 error-limit 3 on-error mark-down';
+
+/** With the default weight of 1, the hash ring of `balance source` spreads clients unevenly. */
+const usualOptions = `weight 100 ${connectionCheckOptions}`;
 
 /** Returns the address and the options that follow the name of a server in HAProxy. */
 export function serverArguments(name: string, isCustom: boolean, http1Options = ''): string {

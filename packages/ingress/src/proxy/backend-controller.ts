@@ -13,6 +13,7 @@ import { withoutUnguardedServers } from '../haproxy/access-rules.ts';
 import { commandsToSyncServers } from '../haproxy/commands.ts';
 import { customBackends } from '../haproxy/config-file.ts';
 import { keepServingRemovedPaths } from '../haproxy/renamed-backends.ts';
+import { commandsToSyncSlots } from '../haproxy/reuse.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
@@ -24,8 +25,8 @@ const pollMs = 250;
 const troubleMs = 1_000;
 /** The idle poll interval. Polling never stops, because others may restart or reload HAProxy. */
 const restMs = 5_000;
-/** Limits the command batches per pass: two for a change, and two more if a reload intervenes. */
-const maxRounds = 4;
+/** Limits the command batches per pass: three for a change, and three more after a reload. */
+const maxRounds = 6;
 
 /**
  * Keeps the backend servers in the file and in HAProxy in line with the address records, and
@@ -200,7 +201,14 @@ export class BackendController {
     const commands = commandsToSyncServers(this.#tables, running, custom);
     const isLeaving = this.#state.unit?.isLeaving ?? running.isLeaving;
     if (isLeaving !== running.isLeaving) commands.push({ type: isLeaving ? 'leave' : 'stay' });
-    return commands;
+    const connected = new Set([...this.#listed.values()].map(backendServerName));
+    const slots = [...(running.slots ?? [])].flatMap(([backend, own]) =>
+      commandsToSyncSlots(backend, this.#tables[backend], own, connected),
+    );
+    // Slots are disabled first and enabled last, so that the main backend alone switches versions.
+    // During a reload, a command could reach another worker than the one that was inspected.
+    const first = [...slots.filter(({ to }) => to === null), ...commands];
+    return first.length > 0 || trial !== null ? first : slots;
   }
 
   /** Stops reporting servers that are in no table and had no connection in two polls in a row. */
@@ -215,6 +223,8 @@ export class BackendController {
     const busy = new Set(await host.connections());
     for (const servers of running?.backends.values() ?? [])
       for (const [name, isEnabled] of servers) if (isEnabled) busy.add(addressOfServerName(name));
+    for (const { address, isEnabled } of [...(running?.slots?.values() ?? [])].flat())
+      if (isEnabled) busy.add(address);
     const inFile = serversIn(stored.tables);
     const now = clock.monotonic();
     for (const [key, server] of this.#listed) {

@@ -195,6 +195,16 @@ export class IngressMachine {
     }
   }
 
+  /** Waits until HAProxy reuses connections to exactly these copies. */
+  untilReused(copies: readonly Copy[]): Promise<void> {
+    const wanted = copies.map(({ port }) => `127.0.0.1:${port}`).sort();
+    return this.until(async () => {
+      const slots = [...((await this.host.inspect())?.slots?.values() ?? [])].flat();
+      const enabled = slots.flatMap(({ address, isEnabled }) => (isEnabled ? address : []));
+      return enabled.sort().join() === wanted.join();
+    });
+  }
+
   /** Waits until `ask` returns this. */
   answers(url: string, expected: string | number): Promise<void> {
     return this.until(async () => (await this.ask(url)) === expected);

@@ -14,6 +14,7 @@ export const routePathFields: field.FieldReaderTable<RoutePath> = {
   redirectTo: field.optional(field.text),
   hasAffinity: field.trueOrAbsent,
   timeoutMs: field.optional(field.count),
+  hasReuse: field.trueOrAbsent,
 };
 
 export const { encode: encodeRouteHost, parse: parseRouteHost } = namedCodec<RouteHost, 'host'>(

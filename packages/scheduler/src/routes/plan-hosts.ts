@@ -140,6 +140,7 @@ function withSettings(
     ...(redirectTo !== '' && { redirectTo }),
     ...(all.some(({ hasAffinity }) => hasAffinity) && { hasAffinity: true as const }),
     ...(timeoutMs !== defaultRouteTimeoutMs && { timeoutMs }),
+    ...(all.some(({ hasReuse }) => hasReuse) && { hasReuse: true as const }),
   };
 }
 

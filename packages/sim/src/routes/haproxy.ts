@@ -166,6 +166,7 @@ export class FakeHaproxy implements HaproxyDriver {
     const worker = await this.#reach();
     if (worker === null) throw new Error('HAProxy does not listen');
     for (const command of commands) {
+      if (command.type === 'slot') throw new Error('this HAProxy has reported no slots');
       if (command.type === 'point-backup') {
         if (worker.backends.has(command.backend))
           worker.backupAddresses.set(command.backend, `${command.to.ip}:${command.to.port}`);
