@@ -66,6 +66,7 @@ const forReaders = [
   'GET /v1/names',
   'GET /v1/routes',
   'GET /v1/routes/ca',
+  'GET /v1/traffic',
   'GET /v1/targets',
   'GET /v1/timers',
   'GET /v1/events',

@@ -84,6 +84,8 @@ test('on a terminal, destroy asks about a running sticky unit, and only about th
 });
 
 test('status shows a project with its URL, instances and finished jobs', async () => {
+  const minutes = [{ requests: 45, errors: 9, totalMs: 900 }];
+  made.traffic = ['store', 'other'].map((project) => ({ project, route: `${project}/`, minutes }));
   const ended = await run('status store');
   expect(ended).toMatchObject({ status: 0, err: '' });
   expect(ended.out.split('\n').map((line) => line.replace(/(?<=\S) {2,}/g, '|'))).toEqual([
@@ -91,6 +93,7 @@ test('status shows a project with its URL, instances and finished jobs', async (
     expect.stringMatching(/^ {2}Applied: by .* ago$/),
     expect.stringMatching(/^ {2}State: /),
     '  URL: https://shop.example.com/',
+    '  Traffic: 1.5 requests/s, 20% 5xx, mean 20ms',
     '',
     'UNIT|MACHINE|STATE',
     'db.service|aaaaaaaa...|1/1 healthy',

@@ -20,8 +20,8 @@ test('without routes it says how to get one, and with them it is only the table'
   expect((await musterctl('routes')).out).toMatch(/No unit has a route.*\n.*has no proxy/);
   routed.serveShop();
   expect(await linesOf('routes')).toEqual([
-    'ROUTE             UNITS          UP   PROXIES  CERTIFICATE',
-    'shop.example.com  shop@.service  3/3  2/2      acme, 89 days left',
+    'ROUTE             UNITS          UP   PROXIES  CERTIFICATE         REQ/S  5XX  TIME',
+    'shop.example.com  shop@.service  3/3  2/2      acme, 89 days left  0      -    -',
   ]);
 });
 
@@ -40,14 +40,24 @@ test('lines below the table say what is missing, and scripts do not get them', a
   expect(
     (await linesOf('routes', '-o', 'wide')).map((line) => line.replace(/ {2,}/g, '|')),
   ).toEqual([
-    'ROUTE|UNITS|UP|PROXIES|CERTIFICATE|PROJECT|COPIES',
-    `${shop}|shop@.service|2/3|1/2|missing|-|192.0.2.1:20417, 192.0.2.2:20418, [fd00::3]:20419 (not up)`,
-    `http://${shop}/old|-|0/0|1/2|-|-|-`,
+    'ROUTE|UNITS|UP|PROXIES|CERTIFICATE|PROJECT|COPIES|REQ/S|5XX|TIME',
+    `${shop}|shop@.service|2/3|1/2|missing|-|192.0.2.1:20417, 192.0.2.2:20418, [fd00::3]:20419 (not up)|0|-|-`,
+    `http://${shop}/old|-|0/0|1/2|-|-|-|0|-|-`,
     '',
     `The proxy on ${idOf(1).slice(0, 8)}... has not yet loaded the last change of ${shop}.`,
     `${shop} has no certificate. The next attempt is in 3 hours. The last one has failed: no A record`,
   ]);
   expect(await linesOf('routes', '--no-legend', '--fields=up')).toEqual(['2/3', '0/0']);
+});
+
+test('the traffic is that of all proxies, and one that gives none is named', async () => {
+  routed.serveShop();
+  made.traffic = [{ route: `${shop}/`, minutes: [{ requests: 600, errors: 3, totalMs: 7200 }] }];
+  expect((await linesOf('routes'))[1]).toMatch(/left +20 +0\.5% +12ms$/);
+  made.setMachine(1, { apiUrl: null });
+  expect((await musterctl('routes')).out).toMatch(/left +10 .*lacks the requests of/s);
+  made.traffic = [];
+  expect(await linesOf('routes', '--no-legend', '--fields=req/s')).toEqual(['-']);
 });
 
 test('--ca prints the certificate of the internal CA, once there is one', async () => {

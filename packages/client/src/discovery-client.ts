@@ -9,6 +9,7 @@ import type {
   RouteCaBody,
   RoutesBody,
   TimersBody,
+  TrafficBody,
 } from '@muster/protocol';
 import { nullOnErrorCode } from './api-error.ts';
 import type { RequestFunctions } from './calls.ts';
@@ -20,6 +21,11 @@ export function discoveryClient({ json }: RequestFunctions) {
     names: () => json<DnsNamesBody>('GET', '/v1/names'),
     routes: () => json<RoutesBody>('GET', '/v1/routes'),
     routeAuthority: () => json<RouteCaBody>('GET', '/v1/routes/ca'),
+    traffic: (project?: string) =>
+      json<TrafficBody>(
+        'GET',
+        `/v1/traffic${project === undefined ? '' : `?project=${encodeURIComponent(project)}`}`,
+      ),
     timers: () => json<TimersBody>('GET', '/v1/timers'),
     /** Lists the machines to which sticky units are bound. Empty for an older musterd. */
     pins: async () =>

@@ -1,5 +1,6 @@
 /* The functions that the page of `musterctl web` imports. Their files need nothing from Node. */
 
+export { describeTraffic, formatTraffic, sumTrafficByMinute } from './model/traffic.ts';
 export { usageBetweenSamples } from './model/usage.ts';
 export type { CopyUsage } from './model/usage.ts';
 export { keptCopyNote } from './recovery/restore.ts';

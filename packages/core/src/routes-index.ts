@@ -48,3 +48,12 @@ export { hasBecomeUnhealthy } from './status/condition.ts';
 export { proxyStates } from './status/proxy-status.ts';
 export { routesStatus } from './status/route-status.ts';
 export type { RouteStatus } from './status/route-status.ts';
+export {
+  describeTraffic,
+  formatTraffic,
+  noTraffic,
+  sumTraffic,
+  sumTrafficByMinute,
+  trafficHistoryMinutes,
+} from './model/traffic.ts';
+export type { LocalTraffic, RouteTraffic, TrafficCounts } from './model/traffic.ts';

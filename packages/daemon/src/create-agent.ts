@@ -5,11 +5,9 @@ import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { Config } from '@muster/host';
 import { NumberMapFile } from '@muster/host';
-import { createProxyController } from '@muster/ingress';
 import {
   createCredentialController,
   createConfinementCheck,
-  credentialFetcher,
   MachineEnvUpdater,
   UnitHealthProber,
   openBundleMountHost,
@@ -44,7 +42,7 @@ export interface AgentComponent {
   readonly retire: () => void;
 }
 
-interface AgentOptions extends Pick<ApiComponents, 'files' | 'runner' | 'firewall'> {
+interface AgentOptions extends Pick<ApiComponents, 'files' | 'runner' | 'firewall' | 'proxy'> {
   readonly isolation: IsolationController | null;
   readonly offline: OfflineStartComponent;
   /** Called with the reason when this process can no longer register the machine. */
@@ -73,7 +71,7 @@ export function createAgent(context: DaemonContext, options: AgentOptions): Agen
 /** Creates the `Agent` with its dependencies, and returns those that have to be run or closed. */
 function assembleAgent(
   context: DaemonContext,
-  { files, runner, offline, isolation, firewall }: AgentOptions,
+  { files, runner, offline, isolation, firewall, proxy }: AgentOptions,
 ) {
   const { config, running, registry, metrics, env, clock } = context;
   const { machine } = running;
@@ -100,7 +98,7 @@ function assembleAgent(
     portStore: new NumberMapFile(join(config.state, 'ports.json'), log),
     upHistoryStore: new NumberMapFile(join(config.state, 'up.json'), log),
     bundles: files.bundles,
-    proxy: createProxyController(context, credentialFetcher(config, registry)),
+    proxy,
     credentials: createCredentialController(context, { kept: keptFiles, runs: runner, log }),
     addresses: new AddressRecordWatcher(machine.id, registry.addresses, clock),
     proxies: registry.proxy,

@@ -2,6 +2,7 @@ import { hostname } from 'node:os';
 import type { AlertsComponent } from '@muster/alerts';
 import type { PlacementExplainer } from '@muster/core';
 import { KeptUnitsFile } from '@muster/host';
+import type { ProxyController } from '@muster/ingress';
 import type { BundleService, FirewallController } from '@muster/provision';
 import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
@@ -20,13 +21,14 @@ export interface ApiComponents {
   readonly member: MembershipComponent | null;
   readonly runner: LocalExecRunner;
   readonly meter: UsageMeter;
+  readonly proxy: ProxyController;
   readonly alerts: AlertsComponent;
   readonly firewall: FirewallController | null;
 }
 
 export function createApi(
   context: DaemonContext,
-  { files, health, member, runner, meter, alerts, firewall }: ApiComponents,
+  { files, health, member, runner, meter, proxy, alerts, firewall }: ApiComponents,
   explainer: PlacementExplainer,
 ): DaemonApi {
   const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
@@ -46,6 +48,7 @@ export function createApi(
     runner,
     explainer,
     meter,
+    traffic: () => proxy.traffic,
     linter: new QueuedLinter({ ...linterOptions, log }),
     self: {
       machineId: id,

@@ -53,6 +53,9 @@ function touchAll(
   snapshot: ClusterSnapshot,
 ): void {
   metrics.setSources({
+    traffic: () => ({
+      totals: () => new Map([['a.test', { requests: 2, errors: 1, totalMs: 9 }]]),
+    }),
     servers: () => ({ own: healthOf(1), survey: { servers: [seenServer(1)] } }),
     registry: {
       contact: { unbrokenSince: () => 0, answeredAt: () => 0 },

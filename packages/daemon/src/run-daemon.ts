@@ -4,11 +4,13 @@ import { linkSignals, untilAborted } from '@muster/core';
 import type { ExecResult } from '@muster/core';
 import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
 import type { DetectedMachineInfo, MachineRecordUpdater } from '@muster/host';
+import { createProxyController } from '@muster/ingress';
 import {
   createFirewallController,
   createHostsFileController,
   createIsolationController,
   createBundleService,
+  credentialFetcher,
 } from '@muster/provision';
 import type { IsolationController } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
@@ -125,7 +127,9 @@ function createServices(
     log: log.child({ component: 'notify' }),
   });
   const firewall = createFirewallController(context);
-  const components = { files, health, member, runner, meter, alerts, firewall };
+  const proxy = createProxyController(context, credentialFetcher(config, registry));
+  metrics.setSources({ traffic: () => proxy.traffic });
+  const components = { files, health, member, runner, meter, proxy, alerts, firewall };
   const api: DaemonApi = createApi(context, components, explainer);
   return { ...components, api, isolation };
 }

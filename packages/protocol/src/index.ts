@@ -80,6 +80,7 @@ export type BrakeStatusBody = BodyOf<typeof machines.brakeStatusResponse>;
 export type MachinesDeclaredLostBody = BodyOf<typeof machines.declaredLostResponse>;
 export type MachineForgottenBody = BodyOf<typeof machines.machineForgottenResponse>;
 export type MachineUsageBody = BodyOf<typeof machines.machineUsageResponse>;
+export type TrafficBody = BodyOf<typeof use.trafficResponse>;
 export type UsageBody = BodyOf<typeof use.usageResponse>;
 export type UsageQuery = BodyOf<typeof use.usageQuery>;
 export type CordonBody = BodyOf<typeof machines.cordonResponse>;

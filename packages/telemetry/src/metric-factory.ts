@@ -51,6 +51,20 @@ export class MetricFactory {
     const counter = new Counter({ name, help, registers: this.#registers, collect });
   }
 
+  /** Like `computedCounter`, with a value for each value of a label. */
+  computedCounters(
+    label: string,
+    { name, help }: { name: string; help: string },
+    read: () => Iterable<readonly [string, number]>,
+  ): void {
+    const collect = (): void => {
+      counter.reset();
+      for (const [value, count] of read()) counter.inc({ [label]: value }, count);
+    };
+    const labelNames = [label];
+    const counter = new Counter({ name, help, labelNames, registers: this.#registers, collect });
+  }
+
   /** @param read - returns the value whenever the metrics are requested; null for no value */
   computedGauge(name: string, help: string, read: () => number | null): void {
     const collect = (): void => {

@@ -3,13 +3,14 @@ import type { AgentObserver } from '@muster/agent';
 import type { ApiMetricsObserver, PrometheusExporter } from '@muster/api';
 import type { Clock, JobEnd, StoreConnectivity } from '@muster/core';
 import { clusterProblemCodes, version } from '@muster/core';
+import type { LocalTraffic } from '@muster/core/routes';
 import type { StoreMetricsObserver } from '@muster/registry';
 import type { SchedulerGauges, SchedulerObserver } from '@muster/scheduler';
 import type { BusObserver } from '@muster/systemd';
 import { apiMetrics } from './api-metrics.ts';
 import { MetricFactory } from './metric-factory.ts';
 import { addProcessMetrics } from './process-metrics.ts';
-import { addRouteMetrics } from './route-metrics.ts';
+import { addRouteMetrics, addTrafficMetrics } from './route-metrics.ts';
 import { addServerMetrics } from './server-metrics.ts';
 import type { ServerMetricSource } from './server-metrics.ts';
 import { bundleMetrics } from './bundle-metrics.ts';
@@ -33,6 +34,7 @@ interface MetricSources {
   } | null;
   readonly offlineStart: { units(): number | null };
   readonly use: UsageMetricSource;
+  readonly traffic: () => Pick<LocalTraffic, 'totals'> | null;
   /** Returns null on a machine that does not lead. */
   readonly problems: () => readonly { readonly code: string }[] | null;
   readonly servers: () => ServerMetricSource;
@@ -65,6 +67,7 @@ export function createMetrics(clock: Clock, registers = new Registry()): Metrics
   addProcessMetrics(factory);
   const measureUnits = unitMetrics(factory);
   addServerMetrics(factory, () => sources.servers?.());
+  addTrafficMetrics(factory, () => sources.traffic?.()?.totals());
   addStoreMetrics(factory, () => sources.registry, clock);
   factory.computedGauge(
     'muster_machine_registered',

@@ -1,6 +1,6 @@
 import type { Clock, ClusterSnapshot } from '@muster/core';
 import { routesStatus } from '@muster/core/routes';
-import type { RouteStatus } from '@muster/core/routes';
+import type { RouteStatus, TrafficCounts } from '@muster/core/routes';
 import type { MetricFactory } from './metric-factory.ts';
 
 /** @param latest - returns the leader's snapshot, or undefined on a machine that does not lead */
@@ -55,6 +55,32 @@ export function addRouteMetrics(
     'muster_route_certificate_expiry_timestamp_seconds',
     'When the certificate of a host expires',
     ({ notAfter }) => notAfter && notAfter / 1000,
+  );
+}
+
+/** @param totals - returns undefined on a machine without the proxy */
+export function addTrafficMetrics(
+  factory: MetricFactory,
+  totals: () => ReadonlyMap<string, TrafficCounts> | undefined,
+): void {
+  const add = (name: string, help: string, valueOf: (counts: TrafficCounts) => number): void =>
+    factory.computedCounters('route', { name, help }, () =>
+      [...(totals() ?? [])].map(([route, counts]) => [route, valueOf(counts)] as const),
+    );
+  add(
+    'muster_route_requests_total',
+    "Responses of this machine's proxy.",
+    ({ requests }) => requests,
+  );
+  add(
+    'muster_route_errors_total',
+    "Responses of this machine's proxy with a status from 500 to 599.",
+    ({ errors }) => errors,
+  );
+  add(
+    'muster_route_response_seconds_total',
+    "The sum of the response times, estimated from HAProxy's moving average.",
+    ({ totalMs }) => totalMs / 1000,
   );
 }
 

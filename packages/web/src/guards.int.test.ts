@@ -110,7 +110,7 @@ test('every route of the API that is not in the list is refused', async () => {
     }
   }
   const reads =
-    'version cluster causes machines machines/{id}/drain machines/{id}/use use units units/{name} units/{name}/explanation units/{name}/journal states failed-changes projects projects/{project} projects/{project}/revisions routes updates events';
+    'version cluster causes machines machines/{id}/drain machines/{id}/use use traffic units units/{name} units/{name}/explanation units/{name}/journal states failed-changes projects projects/{project} projects/{project}/revisions routes updates events';
   expect(passed.sort()).toEqual(
     [...reads.split(' ').map((read) => `GET /v1/${read} 200`), 'POST /v1/units 200'].sort(),
   );

@@ -140,6 +140,27 @@ test('routes have a view once there are some, which follows copies and certifica
   await expectNoSidewaysScroll();
 });
 
+test('a project plots its last hour of traffic, with its deploys', async () => {
+  await show(3, 3);
+  new RoutedCluster(cluster).serveShop();
+  await cluster.rollOut('store', 'db.service');
+  const minutes = Array.from({ length: 60 }, (_, age) => {
+    const requests = 600 + 10 * age;
+    return { requests, errors: age < 3 ? requests / 5 : 0, totalMs: requests * (12 + (age % 7)) };
+  });
+  cluster.traffic = [{ project: 'store', route: `${shop}/`, minutes }];
+  await go(page, '#/project/store');
+  await sees(
+    page,
+    '.traffic',
+    /20 requests\/s, 20% 5xx, mean 12ms.*up to 40.*up to 20%.*up to 18ms/,
+  );
+  await sees(page, '.traffic .rate b', '1');
+  expect(await page.locator('.traffic .errors span[style*="100%"]').count()).toBe(3);
+  await page.setViewportSize({ width: 360, height: 740 });
+  await expectNoSidewaysScroll();
+});
+
 test('the summary says how many servers may fail', async () => {
   await show(3, 3);
   const votes = { voters: 3, answering: 2, hasLeader: true };

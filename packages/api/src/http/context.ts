@@ -16,6 +16,7 @@ import type {
   ServerSurvey,
   EtcdMaintenanceDecision,
 } from '@muster/core/recovery';
+import type { LocalTraffic } from '@muster/core/routes';
 import { requestOrigin } from './caller.ts';
 import type { HttpExchange } from './exchange.ts';
 import type { PeerContext } from './peers.ts';
@@ -52,6 +53,8 @@ export interface ApiContext extends PeerContext {
   readonly explainer: PlacementExplainer;
   /** Measures the resource usage of this machine's units. Absent if it runs none. */
   readonly meter?: { sample(): Promise<UsageSample> };
+  /** Returns null on a machine without the proxy. */
+  readonly traffic?: () => LocalTraffic | null;
   /** Used to explain why a machine with a member of etcd cannot reboot yet. */
   readonly members?: EtcdMemberProber;
   /** Absent if the store is not etcd, and so has no members. */

@@ -8,6 +8,7 @@ import type {
   MaintenanceTask,
   StateReport,
 } from '@muster/core';
+import type { LocalTraffic, RouteTraffic } from '@muster/core/routes';
 import { ApiFixture, here } from './fixture.ts';
 import { countersOf } from '../../../core/src/testing/counters.ts';
 import {
@@ -34,6 +35,8 @@ export const idOf = (machine: number): string =>
 export class MadeUpCluster {
   readonly api: ApiFixture;
   readonly endpoint: string;
+  /** What each proxy reports for a project, or for all of them. */
+  traffic: (RouteTraffic & { readonly project?: string })[] = [];
   readonly #journals: Journals;
   readonly #apiUrl: string;
   readonly #assignments = new Map<string, Assignment>();
@@ -48,8 +51,16 @@ export class MadeUpCluster {
   /** The units are instances of seven templates, and were started during the last 50 minutes. */
   static async open(machines: number, units: number): Promise<MadeUpCluster> {
     const inspector = new Journals();
-    const api = await ApiFixture.open({ inspector, meter });
-    const cluster = new MadeUpCluster(api, inspector, await api.serveTcp({ inspector, meter }));
+    const traffic = (): LocalTraffic => ({
+      routes: async (length, project) =>
+        cluster.traffic
+          .filter((each) => project === undefined || each.project === project)
+          .map(({ route, minutes }) => ({ route, minutes: minutes.slice(0, length) })),
+      totals: () => new Map(),
+    });
+    const parts = { inspector, meter, traffic };
+    const api = await ApiFixture.open(parts);
+    const cluster: MadeUpCluster = new MadeUpCluster(api, inspector, await api.serveTcp(parts));
     // The store in memory is slow to list many keys, so the view gets them through its watch.
     const view = await api.cluster.units.cluster();
     const begin = Date.now() - 3_000_000;

@@ -1,4 +1,7 @@
 import {
+  localTrafficResponse,
+  trafficQuery,
+  trafficResponse,
   usageCountersResponse,
   usageQuery,
   usageResponse,
@@ -24,6 +27,26 @@ export const usageOperations = {
       responses: { 200: usageCountersResponse },
       isLocal: true,
       errors: ['systemd-unavailable'],
+    },
+  },
+  '/v1/traffic': {
+    GET: {
+      roles: ['reader'],
+      summary: 'Returns the requests, errors and response times of each route.',
+      description:
+        'The ingress machines are asked now. Each has counted since its musterd started.',
+      query: trafficQuery,
+      responses: { 200: trafficResponse },
+      errors: ['too-many-streams'],
+    },
+  },
+  '/v1/local/traffic': {
+    GET: {
+      roles: ['server'],
+      summary: "Returns the traffic of this machine's proxy, by route.",
+      query: trafficQuery,
+      responses: { 200: localTrafficResponse },
+      isLocal: true,
     },
   },
 } as const satisfies OperationsByPath;

@@ -1,6 +1,8 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { shortList } from '@muster/core';
+import { formatTraffic, noTraffic, routeKey } from '@muster/core/routes';
+import type { TrafficCounts } from '@muster/core/routes';
 import type { RoutesBody } from '@muster/protocol';
 import { assertFreshResponse, throwUpgradeHint } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
@@ -9,6 +11,7 @@ import type { Columns, ListOptions } from '../lists/list.ts';
 import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
 import type { TableCell } from '../output/table.ts';
+import { fetchTraffic, missingTrafficNotes } from '../projects/route-traffic.ts';
 
 export function addRoutesCommand(program: Command, context: CommandContext): void {
   const routes = program
@@ -32,16 +35,25 @@ async function printAuthority(context: CommandContext): Promise<void> {
 }
 
 async function listRoutes(context: CommandContext, options: ListOptions): Promise<void> {
-  const body = await context.connect().routes().catch(throwUpgradeHint);
+  const client = context.connect();
+  const body = await client.routes().catch(throwUpgradeHint);
+  const traffic = body.routes.length === 0 ? null : await fetchTraffic(client);
+  const counted = new Map(traffic?.routes.map(({ route, minutes }) => [route, minutes[0]]));
+  const otherwise = traffic?.missing.length === 0 ? noTraffic : null;
+  const rows = body.routes.map((each) => ({
+    ...each,
+    lastMinute: counted.get(routeKey(each)) ?? otherwise,
+  }));
   const isFull = options.full === true;
-  await printList(context, routeColumns(body.proxies.length, isFull), options, body.routes);
+  await printList(context, routeColumns(body.proxies.length, isFull), options, rows);
   const isTable = options.output === 'table' || options.output === 'wide';
-  const notes = isTable && options.legend ? routeTableNotes(body, isFull) : [];
+  const notes =
+    isTable && options.legend ? routeTableNotes(body, missingTrafficNotes(traffic), isFull) : [];
   if (notes.length > 0) context.terminal.print(['', ...notes].join('\n'));
   assertFreshResponse(context);
 }
 
-type Row = RoutesBody['routes'][number];
+type Row = RoutesBody['routes'][number] & { readonly lastMinute?: TrafficCounts | null };
 
 const noRoutes =
   'No unit has a route. Add Ports=auto and Route=shop.example.com to [X-Fleet] of a service.';
@@ -49,6 +61,11 @@ const noRoutes =
 /** @param entries - the number of ingress machines */
 function routeColumns(entries: number, isFull: boolean): Columns<Row> {
   const normal = ['route', 'units', 'up', 'proxies', 'certificate'];
+  const traffic = ['req/s', '5xx', 'time'];
+  const figure =
+    (field: 'rate' | 'errors' | 'time') =>
+    ({ lastMinute }: Row) =>
+      lastMinute ? formatTraffic(lastMinute)[field] : '-';
   return {
     cells: {
       route: ({ name }) => name,
@@ -58,21 +75,29 @@ function routeColumns(entries: number, isFull: boolean): Columns<Row> {
       certificate: certificateCell,
       project: ({ project }) => project ?? '-',
       copies: ({ copies }) => escapeControls(copies.map(copyText).join(', ')) || '-',
+      'req/s': figure('rate'),
+      '5xx': figure('errors'),
+      time: figure('time'),
     },
-    normal,
-    wide: [...normal, 'project', 'copies'],
+    normal: [...normal, ...traffic],
+    wide: [...normal, 'project', 'copies', ...traffic],
     nameOf: ({ name }) => name,
   };
 }
 
 /** Returns the notes below the routes table, which explain missing proxies and certificates. */
-function routeTableNotes({ routes, proxies, note }: RoutesBody, isFull: boolean): string[] {
+function routeTableNotes(
+  { routes, proxies, note }: RoutesBody,
+  more: readonly string[],
+  isFull: boolean,
+): string[] {
   const lines = [
     ...(routes.length === 0 ? [noRoutes] : []),
     ...(note === null ? [] : [note]),
     ...routes.flatMap(settingNotes),
     ...proxies.flatMap(({ notes }) => notes),
     ...new Set(routes.flatMap(({ certificate }) => certificate?.note ?? [])),
+    ...more,
   ];
   return lines.map((line) => labelAndEscape(line, machineLabeler([], isFull)));
 }

@@ -10,7 +10,7 @@ export const namesAndSecretsHelp = {
   },
   routes: {
     details:
-      'A service with Route= gets requests from the unit with Proxy=haproxy. UP counts its instances that are up, and those that should be. PROXIES counts the ingress machines whose proxy is up and has loaded the host and its certificate. CERTIFICATE is acme, internal, own or missing. Lines below the table say what is missing, and do not change the exit status. --ca fails until a host has needed the internal CA.',
+      'A service with Route= gets requests from the unit with Proxy=haproxy. UP counts its instances that are up, and those that should be. PROXIES counts the ingress machines whose proxy is up and has loaded the host and its certificate. CERTIFICATE is acme, internal, own or missing. REQ/S, 5XX and the mean response TIME cover the last minute. Lines below the table say what is missing, and do not change the exit status. --ca fails until a host has needed the internal CA.',
     examples: [
       ['routes -o wide', 'also lists the address and port of each instance'],
       ['routes --ca', 'prints the CA that clients need for Certificates=internal'],

@@ -1,6 +1,7 @@
+import { describeTraffic, sumTrafficByMinute } from '@muster/core/routes';
 import type { CommandContext } from '../connection/context.ts';
 import { clusterProblemLines } from '../output/problem-lines.ts';
-import { machineCell, machineLabeler } from '../output/machine-label.ts';
+import { labelAndEscape, machineCell, machineLabeler } from '../output/machine-label.ts';
 import { escapeControls, pluralize } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
@@ -9,6 +10,7 @@ import type { ProjectStatus, UnitGroupStatus } from './project-status.ts';
 import { projectUrlLine } from './project-urls.ts';
 import { machineNameOrCount, rolloutSummaryLines } from './rollout-lines.ts';
 import type { RolloutFormatOptions } from './rollout-lines.ts';
+import { missingTrafficNotes } from './route-traffic.ts';
 
 /** These limits keep a large project on one screen. */
 const most = { urls: 4, units: 10, causes: 3 };
@@ -54,11 +56,20 @@ function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions):
     ...rolloutSummaryLines(rollout, style.now),
     ...urls.slice(0, most.urls).map(projectUrlLine),
     ...more(urls.length - most.urls, 'routes'),
+    ...trafficLines(status),
     '',
     ...formatTable(['UNIT', 'MACHINE', 'STATE'], rows, style.hasColour),
     ...more(shown.length - most.units, `list-units ${project}`),
     ...(problems.length === 0 ? [] : ['', ...problems]),
   ];
+}
+
+function trafficLines({ traffic }: ProjectStatus): string[] {
+  const [minute] = sumTrafficByMinute(traffic?.routes ?? []);
+  const lines = minute === undefined ? [] : [`Traffic: ${describeTraffic(minute)}`];
+  return [...lines, ...missingTrafficNotes(traffic)].map(
+    (line) => `  ${labelAndEscape(line, machineLabeler([], false))}`,
+  );
 }
 
 /** Returns a text such as `2/3 healthy, 1 failed`, or for a job its last and next run. */

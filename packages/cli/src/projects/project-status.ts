@@ -3,6 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { conditionOf, copyConditions, groupBy, parseUnitName, templateOrName } from '@muster/core';
 import type { ClusterProblemsBody, UnitBody, UnitStatesBody } from '@muster/protocol';
 import { projectUrls } from './project-urls.ts';
+import { fetchTraffic } from './route-traffic.ts';
 
 /** The data of `status PROJECT`, which `-o json` prints. */
 export type ProjectStatus = Awaited<ReturnType<typeof fetchProjectStatus>>;
@@ -49,6 +50,7 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
     project,
     rollout,
     urls,
+    traffic: urls.length === 0 ? null : await fetchTraffic(client, project),
     units: groups,
     timers: timers?.timers.filter(({ unit }) => names.has(unit)) ?? [],
     causes: clusterProblems,

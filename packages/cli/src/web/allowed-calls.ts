@@ -23,7 +23,7 @@ const reads: readonly AllowedRead[] = [
   { path: /^\/v1\/events$/, isStream: true },
   { path: /^\/v1\/machines\/[0-9a-f]{32}\/drain$/ },
   { path: /^\/v1\/machines\/[0-9a-f]{32}\/use$/, isStream: true },
-  { path: /^\/v1\/use$/, isStream: true },
+  { path: /^\/v1\/(?:use|traffic)$/, isStream: true },
   { path: new RegExp(`^/v1/units/${unit}$`), isSensitive: true },
   { path: new RegExp(`^/v1/units/${unit}/explanation$`) },
   { path: new RegExp(`^/v1/units/${unit}/journal$`), isStream: true, isSensitive: true },

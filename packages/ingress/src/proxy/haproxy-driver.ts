@@ -1,5 +1,6 @@
 import type { Revision } from '@muster/core';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
+import type { WorkerCounters } from '../haproxy/counters.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { StaticProxyConfig } from '../haproxy/config-file.ts';
 
@@ -45,4 +46,6 @@ export interface HaproxyDriver {
   send(commands: readonly HaproxyCommand[]): Promise<void>;
   /** Returns each address, as `IP:PORT`, to which any HAProxy worker has a connection. */
   connections(): Promise<ReadonlySet<string>>;
+  /** Reads the counters of the newest worker, and of those that `reload` has replaced. */
+  counters?(): Promise<WorkerCounters[]>;
 }

@@ -4,6 +4,8 @@ import type { Clock } from '@muster/core';
 import { errorCode } from '@muster/host';
 import { formatHaproxyCommand, haproxyStateQuery, parseHaproxyState } from '../haproxy/commands.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
+import { countersQuery, parseCounters } from '../haproxy/counters.ts';
+import type { WorkerCounters } from '../haproxy/counters.ts';
 import { firstHaproxyAlert } from './haproxy-check.ts';
 
 const responseTimeoutMs = 5_000;
@@ -72,6 +74,50 @@ export async function reloadHaproxy(
     await clock.sleep(50, signal);
   }
   throw new Error('HAProxy has not finished its reload');
+}
+
+/** Returns the counters of the newest worker, or null if HAProxy is not listening. */
+export async function readHaproxyCounters(runtime: string): Promise<WorkerCounters | null> {
+  const response = await ask(join(runtime, 'admin.sock'), countersQuery);
+  const counters = parseCounters(response ?? '');
+  if (response !== null && counters === null) throw new Error('HAProxy has sent no counters');
+  return counters;
+}
+
+export interface HeldWorker {
+  /** Returns null if the worker has ended or hangs. */
+  counters(): Promise<WorkerCounters | null>;
+  release(): void;
+}
+
+/**
+ * Opens a session with the newest worker. After a reload, that keeps the worker from exiting with
+ * counts that nobody has read.
+ */
+export async function holdHaproxyWorker(runtime: string): Promise<HeldWorker> {
+  const socket = connect(join(runtime, 'admin.sock')).setEncoding('utf8').unref();
+  const release = (): void => void socket.destroy();
+  const chunks = socket.on('error', release).on('timeout', release)[Symbol.asyncIterator]();
+  const send = async (line: string): Promise<string> => {
+    let response = '';
+    socket.setTimeout(responseTimeoutMs).write(`${line}\n`);
+    while (!response.endsWith('\n> ')) {
+      const next = await chunks.next().catch(() => null);
+      if (next === null || next.done === true) return '';
+      response += String(next.value);
+    }
+    socket.setTimeout(0);
+    return response.slice(0, -2);
+  };
+  await send('prompt');
+  await send(`set timeout cli ${reloadTimeoutMs / 1000}`);
+  const counters = async (): Promise<WorkerCounters | null> => {
+    let response = '';
+    // Some versions print a prompt after each command of a line.
+    for (const command of countersQuery.split(';')) response += await send(command);
+    return parseCounters(response);
+  };
+  return { counters, release };
 }
 
 /** Sends one command line and returns the whole response, or null if HAProxy is not listening. */

@@ -14,6 +14,7 @@ import { certificateFileName, renderHaproxyConfig, renderCrtList } from '../hapr
 import { credentialsInProxyConfig } from '../haproxy/structure.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { ProxyMachineSettings, StaticProxyConfig } from '../haproxy/config-file.ts';
+import type { WorkerCounters } from '../haproxy/counters.ts';
 import type { BackendTables } from '../haproxy/tables.ts';
 import { remoteAddressesOfUser } from './connections.ts';
 import {
@@ -24,7 +25,14 @@ import {
   runHaproxyCheck,
 } from './haproxy-check.ts';
 import type { HaproxyUidGid } from './haproxy-check.ts';
-import { inspectHaproxy, reloadHaproxy, sendHaproxyCommands } from './haproxy-sockets.ts';
+import {
+  holdHaproxyWorker,
+  inspectHaproxy,
+  readHaproxyCounters,
+  reloadHaproxy,
+  sendHaproxyCommands,
+} from './haproxy-sockets.ts';
+import type { HeldWorker } from './haproxy-sockets.ts';
 import type { HaproxyDriver, PersistedProxyState } from './haproxy-driver.ts';
 
 interface LocalOptions {
@@ -45,6 +53,7 @@ export class LocalHaproxy implements HaproxyDriver {
   readonly #directory: string;
   readonly #certificates: string;
   readonly #runtime: string;
+  readonly #oldWorkers = new Set<HeldWorker>();
   #knownUser: HaproxyUidGid | null = null;
 
   constructor(options: LocalOptions) {
@@ -115,7 +124,15 @@ export class LocalHaproxy implements HaproxyDriver {
   }
 
   async reload(signal: AbortSignal): Promise<string | null> {
-    const message = await reloadHaproxy(this.#runtime, this.#options.clock, signal);
+    const worker = await holdHaproxyWorker(this.#runtime);
+    const message = await reloadHaproxy(this.#runtime, this.#options.clock, signal).catch(
+      (error: unknown) => {
+        worker.release();
+        throw error;
+      },
+    );
+    if (message === null) this.#oldWorkers.add(worker);
+    else worker.release();
     return message && redactDirectiveValues(message, (await this.load())?.trial?.directives ?? []);
   }
 
@@ -129,6 +146,18 @@ export class LocalHaproxy implements HaproxyDriver {
 
   async connections(): Promise<ReadonlySet<string>> {
     return remoteAddressesOfUser((await this.#user()).uid);
+  }
+
+  async counters(): Promise<WorkerCounters[]> {
+    const all = [await readHaproxyCounters(this.#runtime)];
+    for (const worker of this.#oldWorkers) {
+      const counters = await worker.counters();
+      all.push(counters);
+      if (counters?.isFinal === false) continue;
+      worker.release();
+      this.#oldWorkers.delete(worker);
+    }
+    return all.filter((each) => each !== null);
   }
 
   async #user(): Promise<HaproxyUidGid> {

@@ -1,16 +1,19 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ProxyConfigUpdater, LocalProxyUnitState, ProxyStart } from '@muster/agent';
 import { messageOf, withTimeout } from '@muster/core';
+import type { LocalTraffic } from '@muster/core/routes';
 import { SharedProxyState } from './proxy-state.ts';
 import type { ProxyDependencies } from './proxy-state.ts';
 import { ProxyReporter } from './reporter.ts';
 import { HaproxyReloader } from './reload-controller.ts';
 import { BackendController } from './backend-controller.ts';
+import { TrafficMeter } from './traffic-meter.ts';
 
 interface Loops {
   readonly state: SharedProxyState;
   readonly tables: BackendController;
   readonly structure: HaproxyReloader;
+  readonly traffic: TrafficMeter;
 }
 
 /** How long a start of the proxy waits for etcd's records before it uses the stored file. */
@@ -34,6 +37,11 @@ export class ProxyController implements ProxyConfigUpdater {
 
   constructor(parts: ProxyDependencies) {
     this.#parts = parts;
+  }
+
+  /** Null on a machine without the proxy. */
+  get traffic(): LocalTraffic | null {
+    return this.#loops?.traffic ?? null;
   }
 
   async isPresent(): Promise<boolean> {
@@ -123,9 +131,11 @@ export class ProxyController implements ProxyConfigUpdater {
     state.running = await parts.host.inspect().catch(() => null);
     state.setUnit(this.#unit);
     const reporter = new ProxyReporter(parts, state);
-    const tables: BackendController = new BackendController(parts, state, reporter, () =>
-      structure.loop.kick(),
-    );
+    const traffic = new TrafficMeter(parts, state);
+    const tables: BackendController = new BackendController(parts, state, reporter, () => {
+      structure.loop.kick();
+      traffic.loop.kick();
+    });
     const structure = new HaproxyReloader(parts, state, tables);
     const unsubscribe = [
       ...[agent, addresses, proxy.routes].map((each) => each.onChange(() => tables.loop.kick())),
@@ -134,8 +144,8 @@ export class ProxyController implements ProxyConfigUpdater {
       ),
     ];
     const end = new AbortController();
-    const work = Promise.all([tables.loop.run(end.signal), structure.loop.run(end.signal)]);
-    this.#loops = { state, tables, structure };
+    const work = Promise.all([tables, structure, traffic].map(({ loop }) => loop.run(end.signal)));
+    this.#loops = { state, tables, structure, traffic };
     await this.#until(() => !this.#isWanted || signal.aborted);
     this.#loops = null;
     end.abort();

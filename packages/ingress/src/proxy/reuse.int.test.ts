@@ -123,6 +123,24 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(entry.host.reloads).toBe(0);
   });
 
+  test('the idle connections of an old worker do not delay a stop', async () => {
+    for (const { server } of programs) server.keepAliveTimeout = 0;
+    const arrivals = programs.map(({ server }) => once(server, 'request'));
+    const answers: Promise<unknown>[] = [];
+    while (answers.length < programs.length) {
+      answers.push(entry.ask(`${a}hang`, { agent }));
+      await entry.until(() => takeRequests().length > 0);
+    }
+    const [last, ...others] = (await Promise.all(arrivals)) as [unknown, ServerResponse][];
+    records.route('b.test');
+    await entry.loaded();
+    for (const [, response] of others) response.end('late');
+    publish(programs, { isUp: false });
+    await entry.until(() => records.ports.length === 1);
+    last?.[1].end('late');
+    expect(await Promise.all(answers)).toEqual(programs.map(() => 'late'));
+  });
+
   test('access rules, timeouts and response headers apply, and other directives end the reuse', async () => {
     const office = { localAddress: '127.0.0.3' };
     records.configure('a.test', { hasReuse: true, allow: ['127.0.0.3'], timeoutMs: 1000 });

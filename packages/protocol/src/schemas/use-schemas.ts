@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { enumOf, nullable, optionalString } from './schema.ts';
+import { enumOf, nullable, optionalString, uint } from './schema.ts';
 
 const figure = (description: string) => nullable(Type.Number({ minimum: 0 }), { description });
 
@@ -35,7 +35,7 @@ export const usageResponse = Type.Object(
       }),
       {
         description:
-          'The machines that have some of the units, but returned no counters. `silent`: there was no response within 3 s. `not-asked`: the machine was still waiting to be asked after 15 s.',
+          'The machines whose counters are lacking. `silent`: there was no response within 3 s. `not-asked`: the machine was still waiting to be asked after 15 s.',
       },
     ),
   },
@@ -58,4 +58,33 @@ export const usageQuery = Type.Object({
       fault: () => 'must be ids of machines, separated by commas',
     }),
   ),
+});
+
+const trafficCounts = Type.Object(
+  {
+    requests: uint(),
+    errors: uint({ description: 'Responses with a status from 500 to 599.' }),
+    totalMs: uint({ description: "The sum of the response times, from HAProxy's moving average." }),
+  },
+  { title: 'TrafficCounts' },
+);
+
+export const localTrafficResponse = Type.Object({
+  routes: Type.Array(
+    Type.Object({
+      route: Type.String({ description: 'Host and path, such as `shop.example.com/`.' }),
+      minutes: Type.Array(trafficCounts, { description: 'The last 60 s come first.' }),
+    }),
+    { description: 'The routes that have had requests in the period.' },
+  ),
+});
+
+export const trafficResponse = Type.Object(
+  { ...localTrafficResponse.properties, missing: usageResponse.properties.missing },
+  { title: 'Traffic' },
+);
+
+export const trafficQuery = Type.Object({
+  project: optionalString('Only the routes of this project.'),
+  period: Type.Optional(enumOf(['minute', 'hour'], { description: 'The default is `minute`.' })),
 });

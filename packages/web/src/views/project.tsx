@@ -10,6 +10,7 @@ import { JournalViewer } from '../parts/journal.tsx';
 import { RolloutProgress } from '../parts/project-status.tsx';
 import { RevisionList } from '../parts/revisions.tsx';
 import { LinkedText, Text } from '../parts/text.tsx';
+import { TrafficPlot } from '../parts/traffic-plot.tsx';
 import { getUrlParam } from '../parts/url-hash.ts';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
@@ -36,6 +37,7 @@ function ProjectDetails({ of }: { of: Project }) {
           <RolloutProgress key={number} project={project} everyMs={1500} />
         </section>
       )}
+      {cluster.answers.summary.counts.routes !== undefined && <TrafficPlot of={of} />}
       <div class="columns project">
         <RevisionList of={of} outcome={outcome} />
         <div>

@@ -1,0 +1,46 @@
+import { groupBy } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
+import { sumTrafficByMinute } from '@muster/core/routes';
+import type { TrafficBody } from '@muster/protocol';
+import { localTrafficResponse } from '@muster/protocol/schemas/use-schemas';
+import type { ApiContext } from '../http/context.ts';
+import { pollMachines } from './poll-machines.ts';
+import type { Poller } from './poll-machines.ts';
+
+type Requester = Poller & Pick<ApiContext, 'traffic'>;
+type Records = Pick<ClusterSnapshot, 'proxies' | 'machines'>;
+type Query = { readonly project?: string; readonly period?: 'minute' | 'hour' };
+
+export async function localRouteTraffic({ traffic }: Requester, { project, period }: Query) {
+  return { routes: (await traffic?.()?.routes(period === 'hour' ? 60 : 1, project)) ?? [] };
+}
+
+/** Adds up the traffic of all ingress machines. Those that fail go into `missing`. */
+export async function collectRouteTraffic(
+  snapshot: Records,
+  query: Query,
+  requester: Requester,
+  signal: AbortSignal,
+): Promise<TrafficBody> {
+  const question = {
+    path: `/v1/local/traffic?${new URLSearchParams(query).toString()}`,
+    schema: localTrafficResponse,
+    local: () => localRouteTraffic(requester, query),
+  };
+  const { answers, missing } = await pollMachines(
+    ingressMachines(snapshot),
+    question,
+    requester,
+    signal,
+  );
+  const byRoute = groupBy(
+    answers.flatMap(({ answer }) => answer.routes),
+    ({ route }) => route,
+  );
+  const routes = [...byRoute].map(([route, all]) => ({ route, minutes: sumTrafficByMinute(all) }));
+  return { routes, missing };
+}
+
+function ingressMachines({ proxies, machines }: Records) {
+  return [...proxies.keys()].map((machine) => ({ machine, presence: machines.get(machine) }));
+}

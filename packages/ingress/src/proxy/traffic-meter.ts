@@ -1,0 +1,142 @@
+import { Mutex, ReconcileLoop } from '@muster/core';
+import type { Clock } from '@muster/core';
+import { noTraffic, routeKey, sumTraffic, trafficHistoryMinutes } from '@muster/core/routes';
+import type { LocalTraffic, RouteTraffic, TrafficCounts } from '@muster/core/routes';
+import type { CounterRow, WorkerCounters } from '../haproxy/counters.ts';
+import { backendNameOf } from '../haproxy/tables.ts';
+import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
+
+const minuteMs = 60_000;
+const sampleMs = 5_000;
+/** An old worker cannot exit before its last sample, and a stop of the proxy waits for it. */
+const drainingSampleMs = 1_000;
+/** Readers share a sample of this age, so that they cannot keep HAProxy busy. */
+const freshMs = 250;
+
+/** A total, and the counts of the last minutes. */
+class TrafficSeries {
+  total = noTraffic;
+  readonly #samples: { readonly at: number; counts: TrafficCounts }[] = [];
+
+  add(counts: TrafficCounts, now: number, keptMinutes: number): void {
+    this.total = sumTraffic([this.total, counts]);
+    const last = this.#samples.at(-1);
+    if (last && now - last.at < sampleMs) last.counts = sumTraffic([last.counts, counts]);
+    else this.#samples.push({ at: now, counts });
+    while (now - (this.#samples[0]?.at ?? now) >= keptMinutes * minuteMs) this.#samples.shift();
+  }
+
+  minutes(length: number, now: number): TrafficCounts[] {
+    const minutes = Array.from({ length }, () => noTraffic);
+    for (const { at, counts } of this.#samples) {
+      const age = Math.floor((now - at) / minuteMs);
+      if (age < length) minutes[age] = sumTraffic([minutes[age], counts]);
+    }
+    return minutes;
+  }
+}
+
+/** Adds up the counters of all HAProxy workers, in memory only. */
+export class TrafficMeter implements LocalTraffic {
+  readonly loop: ReconcileLoop;
+  readonly #host: ProxyDependencies['host'];
+  readonly #clock: Clock;
+  readonly #state: SharedProxyState;
+  readonly #reads = new Mutex();
+  /** The highest counts seen in each worker, by its pid. */
+  readonly #workers = new Map<number, { at: number; rows: Map<string, CounterRow> }>();
+  /** By main backend. */
+  readonly #routes = new Map<string, TrafficSeries>();
+  #sampledAt: number | null = null;
+
+  constructor({ host, clock, log }: ProxyDependencies, state: SharedProxyState) {
+    this.#host = host;
+    this.#clock = clock;
+    this.#state = state;
+    this.loop = new ReconcileLoop({
+      clock,
+      pass: () => this.#reads.run(() => this.#sample()),
+      resyncMs: sampleMs,
+      restMs: () => 50,
+      onFailure: (err) => log.debug({ err }, 'cannot read the counters of the proxy'),
+    });
+  }
+
+  async routes(length: number, project?: string): Promise<RouteTraffic[]> {
+    const now = await this.#refresh();
+    return this.#loadedRoutes()
+      .filter(({ host }) => project === undefined || this.#projectOf(host) === project)
+      .flatMap(({ route, backend }) => {
+        const minutes = this.#routes.get(backend)?.minutes(length, now) ?? [];
+        return minutes.some(({ requests }) => requests > 0) ? { route, minutes } : [];
+      });
+  }
+
+  totals(): ReadonlyMap<string, TrafficCounts> {
+    return new Map(
+      this.#loadedRoutes().map(({ name, backend }) => [
+        name,
+        this.#routes.get(backend)?.total ?? noTraffic,
+      ]),
+    );
+  }
+
+  #projectOf(host: string): string | null | undefined {
+    const records = this.#state.records();
+    if (typeof records === 'string') throw new Error('the proxy has not read its routes from etcd');
+    return records.routes.records.get(host)?.project;
+  }
+
+  #loadedRoutes() {
+    const { structure, trial } = this.#state.stored;
+    return (trial ?? structure).hosts.flatMap(({ host, paths }) =>
+      paths.map(({ path, isPlain }) => {
+        const route = routeKey({ host, path });
+        const name = (isPlain ? 'http://' : '') + (path === '/' ? host : route);
+        return { host, route, name, backend: backendNameOf(route) };
+      }),
+    );
+  }
+
+  /** Returns the time of a fresh sample. */
+  #refresh(): Promise<number> {
+    return this.#reads.run(async () => {
+      if (this.#clock.monotonic() - (this.#sampledAt ?? -Infinity) >= freshMs) await this.#sample();
+      return this.#clock.monotonic();
+    });
+  }
+
+  async #sample(): Promise<void> {
+    const workers = (await this.#host.counters?.()) ?? [];
+    const now = this.#clock.monotonic();
+    const all = workers.flatMap((worker) => this.#increases(worker, now));
+    // The first sample has the requests of an unknown time before this musterd.
+    const increases = this.#sampledAt === null ? [] : all;
+    this.#sampledAt = now;
+    for (const { backend, address, counts } of increases) {
+      if (address !== null) continue;
+      const series = this.#routes.get(backend) ?? new TrafficSeries();
+      this.#routes.set(backend, series);
+      series.add(counts, now, trafficHistoryMinutes);
+    }
+    const loaded = new Set(this.#loadedRoutes().map(({ backend }) => backend));
+    for (const backend of this.#routes.keys())
+      if (!loaded.has(backend)) this.#routes.delete(backend);
+    for (const [pid, { at }] of this.#workers) if (now - at > minuteMs) this.#workers.delete(pid);
+    this.loop.setResync(workers.length > 1 ? drainingSampleMs : sampleMs);
+  }
+
+  #increases({ pid, rows }: WorkerCounters, now: number) {
+    const seen = this.#workers.get(pid)?.rows ?? new Map<string, CounterRow>();
+    this.#workers.set(pid, { at: now, rows: seen });
+    return [...rows].flatMap(([key, row]) => {
+      const before = seen.get(key) ?? noTraffic;
+      // Counts that are differences dip while a response is under way.
+      const requests = row.requests - before.requests;
+      if (requests <= 0) return [];
+      const errors = Math.min(requests, Math.max(0, row.errors - before.errors));
+      seen.set(key, { ...row, errors: before.errors + errors });
+      return { ...row, counts: { requests, errors, totalMs: requests * row.meanMs } };
+    });
+  }
+}
