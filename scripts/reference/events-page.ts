@@ -23,6 +23,7 @@ const meanings: Readonly<Record<EventType, string>> = {
   'change-rolled-back': 'An instance was rolled back to the last healthy version.',
   'change-cleared':
     'A newer update, an undo, `rollout retry` or a recovery cleared the failure of a rolling update.',
+  'change-checked': 'A new version passed `RouteErrorLimit=`, or had too few requests for it.',
   'machine-joined': 'A machine registered with the cluster.',
   'machine-changed': 'A machine reported a change, such as a new address, version or capacity.',
   'machine-away': 'musterd was stopped on purpose on a machine.',

@@ -32,6 +32,7 @@ export { requestReboot } from './updates/write-reboot.ts';
 export { writeUpdateGroup } from './updates/write-group.ts';
 export { rankReplicasForUpload } from './files/holders.ts';
 export { storeAndReplicateBundle } from './files/keep-bundle.ts';
+export { collectCopyTraffic } from './use/collect-traffic.ts';
 export { collectUsage } from './use/collect-usage.ts';
 export type { ServerHealthSource } from './http/context.ts';
 export type { MachineInOutage } from './http/peers.ts';

@@ -85,12 +85,18 @@ export type {
   RescheduleHistory,
   AssignmentRole,
 } from './model/assignment.ts';
-export { blueGreenStages, changeFailureCodes, waitsForTurn } from './model/rolling-update.ts';
+export {
+  blueGreenStages,
+  changeFailureCodes,
+  errorCheckResults,
+  waitsForTurn,
+} from './model/rolling-update.ts';
 export type {
   RollingUpdate,
   RollingUpdateFields,
   BlueGreenStage,
   ChangeFailure,
+  ErrorCheck,
   ChangeWrite,
   RollingRequestGroup,
 } from './model/rolling-update.ts';

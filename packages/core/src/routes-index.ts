@@ -24,6 +24,7 @@ export type {
   TrustedProxies,
 } from './model/route.ts';
 export { isIpNetwork } from './options/networks.ts';
+export { isIpAddress } from './options/ports.ts';
 export {
   backendsByRoute,
   receivesProxyRequests,
@@ -32,6 +33,13 @@ export {
   fallbackBackend,
 } from './routes/backends.ts';
 export type { RouteBackend } from './routes/backends.ts';
+export {
+  describeErrorCheck,
+  describeErrorCounts,
+  errorCheckBounds,
+  errorPercent,
+  exceedsErrorLimit,
+} from './routes/error-limit.ts';
 export { routeHostRefs, routeHostRefsOf } from './routes/host-references.ts';
 export type { RouteHostRef } from './routes/host-references.ts';
 export { parsePasswordFile } from './routes/password-file.ts';
@@ -56,4 +64,10 @@ export {
   sumTrafficByMinute,
   trafficHistoryMinutes,
 } from './model/traffic.ts';
-export type { LocalTraffic, RouteTraffic, TrafficCounts } from './model/traffic.ts';
+export type {
+  CopyTraffic,
+  ErrorComparison,
+  LocalTraffic,
+  RouteTraffic,
+  TrafficCounts,
+} from './model/traffic.ts';

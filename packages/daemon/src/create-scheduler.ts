@@ -38,6 +38,7 @@ export function createScheduler(
     contact: registry.contact,
     leases: registry.leases,
     members: registry.members,
+    copyTraffic: api.copyTraffic,
     servers: member?.servers,
     clock,
     log: log.child({ component: 'scheduler' }),

@@ -1,4 +1,4 @@
-import { createApiServer, createPeers, formatListenAddress } from '@muster/api';
+import { collectCopyTraffic, createApiServer, createPeers, formatListenAddress } from '@muster/api';
 import type {
   ApiServer,
   ApiServerOptions,
@@ -7,7 +7,7 @@ import type {
   Peers,
   TlsMaterial,
 } from '@muster/api';
-import type { ExecResult } from '@muster/core';
+import type { ClusterSnapshot, ExecResult } from '@muster/core';
 import type { Config } from '@muster/host';
 import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
 
@@ -72,6 +72,9 @@ export class DaemonApi {
 
   readonly whileLeading: ApiServer['whileLeading'] = (view, signal) =>
     this.#server.whileLeading(view, signal);
+
+  readonly copyTraffic = (snapshot: ClusterSnapshot, signal: AbortSignal) =>
+    collectCopyTraffic(snapshot, { ...this.#options, peers: this.peers }, signal);
 
   setTokenLimit(limit: number): void {
     this.#server.setFleetTokenLimit(limit);

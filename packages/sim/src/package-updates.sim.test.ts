@@ -1,6 +1,7 @@
-import { requestReboot, requestUnitMove, writeCordon } from '@muster/api';
+import { requestReboot, requestUnitMove, writeCordon, writeUnits } from '@muster/api';
 import { clusterProblemsOf } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
+import { FakeTraffic } from './in-memory/fake-traffic.ts';
 import { PackageCluster } from './in-memory/package-cluster.ts';
 import { Random } from './random.ts';
 
@@ -94,6 +95,32 @@ test.each([
   expect(await cluster.machine(1).up()).toEqual([]);
   expect((await problems())[0]).toMatch(RegExp(`^packages-stopped: .*${why}[^]* app ${version}`));
 });
+
+test.each([
+  { cause: 'the packages', stage: 'stopped', updated: 1 },
+  { cause: 'a database', stage: 'done', updated: 3 },
+] as const)(
+  'with errors because of $cause, the rollout is $stage',
+  async ({ cause, stage, updated }) => {
+    cluster = new PackageCluster(3);
+    new FakeTraffic(cluster).errorShare = (_, machine) =>
+      cause === 'a database' || cluster.having('2').includes(machine) ? 0.2 : 0;
+    await cluster.start();
+    const file = `${service}[X-Fleet]\nPorts=auto\nRoute=a.test\nRouteErrorLimit=5%\n`;
+    const { id: machineId, registry } = cluster.machine(1);
+    await writeUnits(
+      { units: registry.units, inspector: { status: async () => '' }, self: { machineId } },
+      [1, 2].map((n) => ({ name: `app@${n}.service`, file, desiredState: 'launched' })),
+      { by: 'test' },
+    );
+    await cluster.run(20_000);
+    cluster.archive.set('app', '2');
+    await turnOn();
+    await cluster.untilStage(stage);
+    expect(cluster.having('2')).toHaveLength(updated);
+    expect((await problems()).join().includes('20 of 100 responses')).toBe(stage === 'stopped');
+  },
+);
 
 test('a new freeze repairs the canary first, also after abandon, off, uncordon and a start without a fix', async () => {
   await begin('2-crashing');

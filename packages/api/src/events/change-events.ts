@@ -1,15 +1,16 @@
 import { describeChangeFailure, describeRollback } from '@muster/core';
 import type { ChangeFailure } from '@muster/core';
+import { describeErrorCheck } from '@muster/core/routes';
 import { shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
-/** Returns an event if a failure was added or cleared, or more copies were rolled back. */
+/** Returns an event if a failure was added or cleared, copies were rolled back, or a check ended. */
 export function rollingUpdateEvent(change: RecordChangeOf<'change'>): EventContent | null {
   const { name, before, after } = change;
   const [then, now] = [before?.failures ?? [], after?.failures ?? []];
   const event = (
-    type: Extract<EventContent['type'], `change-${string}`>,
+    type: Extract<EventContent['type'], `change-${'failed' | 'rolled-back' | 'cleared'}`>,
     { unit, machine, reason, hash, code, invocationId, rolledBack }: ChangeFailure,
     what: string,
   ): EventContent => {
@@ -28,6 +29,16 @@ export function rollingUpdateEvent(change: RecordChangeOf<'change'>): EventConte
     if (back !== null) return event('change-rolled-back', failure, `is ${back}`);
   }
   const gone = then.find(({ id }) => !now.some((failure) => failure.id === id));
-  if (gone === undefined) return null;
+  if (gone === undefined) return errorCheckEvent(change);
   return event('change-cleared', gone, `is no longer held back by the failure of ${gone.unit}`);
+}
+
+function errorCheckEvent({ name, before, after }: RecordChangeOf<'change'>): EventContent | null {
+  for (const { id, errorCheck } of after?.requests ?? []) {
+    const known = before?.requests.find((each) => each.id === id)?.errorCheck;
+    if (errorCheck?.counts === undefined || known?.counts !== undefined) continue;
+    const text = describeErrorCheck(name, errorCheck);
+    return { type: 'change-checked', unit: name, text, details: { name, ...errorCheck } };
+  }
+  return null;
 }

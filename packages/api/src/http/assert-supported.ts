@@ -39,6 +39,8 @@ function newerOptions(files: readonly NewFile[]): ReadonlyMap<VersionedFeature, 
       phrases.set('blueGreen', `${name} has Strategy=blue-green`);
     if (text?.includes('\nPublicPorts=')) phrases.set('firewall', `${name} has PublicPorts=`);
     if (text?.includes('\nRouteReuse=')) phrases.set('routeReuse', `${name} has RouteReuse=`);
+    if (text?.includes('\nRouteErrorLimit='))
+      phrases.set('errorLimit', `${name} has RouteErrorLimit=`);
     const option = phrases.has('checks') ? undefined : facts.checksOption;
     if (option !== undefined) phrases.set('checks', `${name} has ${option}=`);
   }

@@ -15,6 +15,7 @@ import type {
   ProjectRevision,
   Unit,
 } from '@muster/core';
+import { describeErrorCheck } from '@muster/core/routes';
 import type { ProjectsBody, ProjectRevisionsBody, RolloutBody } from '@muster/protocol';
 import { progressOfChangedUnits, rolloutProgressByUnit } from './rollout-units.ts';
 import type { RolloutUnitProgress } from './rollout-units.ts';
@@ -96,6 +97,7 @@ export function renderRollout(
     completed: project.done,
     ...(isUndoneOnFailure(snapshot, project, revision) && { isAtomic: true }),
     ...(project.notUndone?.number === revision.number && { notUndone: project.notUndone.why }),
+    ...(errorChecksOf(snapshot, units).length > 0 && { checksErrors: true }),
     ...(revision.undoes && { undoes: revision.undoes }),
     units: units.map(({ isUnderWay: _isUnderWay, ...unit }) => unit),
   };
@@ -171,16 +173,30 @@ function rolloutStatusOf(snapshot: ClusterSnapshot, units: readonly RolloutUnitP
   }
   const phrase = ({ unit, state, reason }: RolloutUnitProgress): string =>
     `${unit}: ${reason ?? state}`;
-  const busy =
-    units.find(({ state }) => state === 'changing') ?? units.find(({ isUnderWay }) => isUnderWay);
-  if (busy !== undefined) return { state: 'rolling', why: phrase(busy) };
+  const check = errorChecksOf(snapshot, units).find(({ result }) => result === 'pending');
+  const counting = check && describeErrorCheck(check.name, check);
+  const changing = units.find(({ state }) => state === 'changing');
+  if (changing !== undefined) return { state: 'rolling', why: phrase(changing) };
+  const busy = units.find(({ isUnderWay }) => isUnderWay);
+  if (busy !== undefined)
+    return { state: 'rolling', why: phrase(busy) + (counting ? `; ${counting}` : '') };
   const cause =
     units.find(({ failure }) => failure?.code !== undefined && failure.code !== 'companion') ??
     units.find(({ state }) => state === 'failed') ??
     units.find(({ state }) => state === 'blocked') ??
     units.find(({ state, to }) => state === 'waiting' && to !== null);
   if (cause === undefined)
-    return { state: 'rolling', why: 'its units have to stay up for MinReadySec=' };
+    return { state: 'rolling', why: counting ?? 'its units have to stay up for MinReadySec=' };
   const code = cause.state === 'failed' || cause.state === 'blocked' ? cause.state : 'waiting';
   return { state: 'stuck', why: phrase(cause), stuckAt: { code, unit: cause.unit } };
+}
+
+function errorChecksOf({ changes }: ClusterSnapshot, units: readonly RolloutUnitProgress[]) {
+  return [...changes.values()]
+    .flatMap(({ name, requests, failures }) =>
+      requests.flatMap(({ id, errorCheck }) =>
+        errorCheck && !failures.some((each) => each.id === id) ? { name, ...errorCheck } : [],
+      ),
+    )
+    .filter(({ name }) => units.some(({ unit }) => templateOrName(unit) === name));
 }

@@ -78,6 +78,16 @@ test('a redirected host is claimed too, and needs a new musterd on all machines'
   );
 });
 
+test.each(['RouteReuse=yes', 'RouteErrorLimit=5%'])(
+  '%s needs a new musterd on all machines',
+  async (line) => {
+    fixture.cluster.addMachine('old', '10.0.0.2', { recordVersion: 18 });
+    await expect(start('web', `${shop}${line}\n`)).rejects.toThrow(
+      /has Route\w+=, but .* is too old/,
+    );
+  },
+);
+
 test('a plan warns if a route loses an access rule', async () => {
   await start('web', `${shop}RouteAllow=::1\n`);
   const plan = await client.planProject('shop', { units: [unit('web', shop)], adopt: true });

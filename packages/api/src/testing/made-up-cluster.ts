@@ -56,6 +56,7 @@ export class MadeUpCluster {
         cluster.traffic
           .filter((each) => project === undefined || each.project === project)
           .map(({ route, minutes }) => ({ route, minutes: minutes.slice(0, length) })),
+      copies: async () => [],
       totals: () => new Map(),
     });
     const parts = { inspector, meter, traffic };

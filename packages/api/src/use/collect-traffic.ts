@@ -2,7 +2,7 @@ import { groupBy } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { sumTrafficByMinute } from '@muster/core/routes';
 import type { TrafficBody } from '@muster/protocol';
-import { localTrafficResponse } from '@muster/protocol/schemas/use-schemas';
+import { copyTrafficResponse, localTrafficResponse } from '@muster/protocol/schemas/use-schemas';
 import type { ApiContext } from '../http/context.ts';
 import { pollMachines } from './poll-machines.ts';
 import type { Poller } from './poll-machines.ts';
@@ -39,6 +39,22 @@ export async function collectRouteTraffic(
   );
   const routes = [...byRoute].map(([route, all]) => ({ route, minutes: sumTrafficByMinute(all) }));
   return { routes, missing };
+}
+
+export async function localCopyTraffic({ traffic }: Requester) {
+  return { copies: (await traffic?.()?.copies()) ?? [] };
+}
+
+/** Returns the counts of each ingress machine that answers. */
+export async function collectCopyTraffic(
+  snapshot: Records,
+  requester: Requester,
+  signal: AbortSignal,
+) {
+  const local = () => localCopyTraffic(requester);
+  const question = { path: '/v1/local/traffic/copies', schema: copyTrafficResponse, local };
+  const { answers } = await pollMachines(ingressMachines(snapshot), question, requester, signal);
+  return new Map(answers.map(({ machine, answer }) => [machine, answer.copies]));
 }
 
 function ingressMachines({ proxies, machines }: Records) {

@@ -4,7 +4,7 @@ import { sendJson } from '../http/exchange.ts';
 import type { HandlersOf } from '../http/router.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { validateQuery } from '../v1/check-body.ts';
-import { collectRouteTraffic, localRouteTraffic } from './collect-traffic.ts';
+import { collectRouteTraffic, localCopyTraffic, localRouteTraffic } from './collect-traffic.ts';
 import { collectUsage, localUsageSample, machinesToPollForUsage } from './collect-usage.ts';
 import type { usageOperations } from './operations.ts';
 
@@ -35,6 +35,9 @@ export function usageHandlers(context: ApiContext): HandlersOf<typeof usageOpera
     '/v1/local/traffic': {
       GET: async ({ query, res }) =>
         sendJson(res, 200, await localRouteTraffic(context, validateQuery(trafficQuery, query))),
+    },
+    '/v1/local/traffic/copies': {
+      GET: async ({ res }) => sendJson(res, 200, await localCopyTraffic(context)),
     },
   };
 }

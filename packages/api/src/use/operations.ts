@@ -1,4 +1,5 @@
 import {
+  copyTrafficResponse,
   localTrafficResponse,
   trafficQuery,
   trafficResponse,
@@ -46,6 +47,14 @@ export const usageOperations = {
       summary: "Returns the traffic of this machine's proxy, by route.",
       query: trafficQuery,
       responses: { 200: localTrafficResponse },
+      isLocal: true,
+    },
+  },
+  '/v1/local/traffic/copies': {
+    GET: {
+      roles: ['server'],
+      summary: "Returns the traffic of this machine's proxy, by instance.",
+      responses: { 200: copyTrafficResponse },
       isLocal: true,
     },
   },

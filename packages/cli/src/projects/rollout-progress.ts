@@ -1,4 +1,5 @@
-import { parseUnitName } from '@muster/core';
+import type { ApiClient } from '@muster/client';
+import { messageOf, parseUnitName, templateOrName } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
 import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
 import { escapeControls } from '../output/plain-text.ts';
@@ -13,6 +14,8 @@ import { machineNameOrCount } from './rollout-lines.ts';
 
 type UnitProgress = RolloutBody['units'][number];
 
+const eventsTimeoutMs = 5_000;
+
 /** Prints a line for each unit that is done or has failed, and says what a rollout waits for. */
 export class RolloutProgressPrinter {
   readonly #terminal: Terminal;
@@ -26,6 +29,8 @@ export class RolloutProgressPrinter {
   readonly #suspects = new Set<string>();
   /** The last rollback message that was printed for each unit. */
   readonly #rollbacks = new Map<string, string>();
+  /** The templates and units of the rollout, if one of them has had `RouteErrorLimit=` checked. */
+  readonly #checked = new Set<string>();
   #status: string | null = null;
 
   constructor(
@@ -45,7 +50,8 @@ export class RolloutProgressPrinter {
     return this.#runs.fetch(rollout);
   }
 
-  show({ project, units, why, state }: RolloutBody): void {
+  show({ project, units, why, state, checksErrors }: RolloutBody): void {
+    if (checksErrors) for (const { unit } of units) this.#checked.add(templateOrName(unit));
     const shown = units.filter(
       (each) => each.state !== 'done' || each.to === null || !parseUnitName(each.unit).isTemplate,
     );
@@ -60,6 +66,25 @@ export class RolloutProgressPrinter {
     const done = shown.filter((unit) => unit.state === 'done').length;
     const waits = why === null ? '' : `; ${why}`;
     this.setStatus(`${project}: ${done} of ${shown.length} units are done${waits}`);
+  }
+
+  /** Prints the counts of the error checks that have ended since an etcd revision. */
+  async showErrorChecks(client: Pick<ApiClient, 'events'>, revision: number): Promise<void> {
+    if (this.#checked.size === 0) return;
+    const query = { after: String(revision), follow: false, types: ['change-checked'] } as const;
+    const warn = (text: string): void =>
+      this.#terminal.printError(escapeControls(`warning: ${text}`));
+    try {
+      for await (const line of client.events(query, AbortSignal.timeout(eventsTimeoutMs))) {
+        if (line.type !== 'event' || line.event.type !== 'change-checked') continue;
+        const { text, details } = line.event;
+        if (!this.#checked.has(details.name)) continue;
+        if (details.result === 'passed') this.#terminal.print(escapeControls(text));
+        else warn(text);
+      }
+    } catch (error) {
+      warn(`cannot read the result of RouteErrorLimit=: ${messageOf(error)}`);
+    }
   }
 
   /** Prints the destroyed units at the end, because a completed rollout may not list them. */

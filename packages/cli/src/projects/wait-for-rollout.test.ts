@@ -32,7 +32,12 @@ async function resultAfter(
     return { ...rolling, ...answer };
   };
   const wait = { ...rolling, isDestroying: false, timeout: undefined, progress: null };
-  return (await waitForRollout({ rollout: next, rolloutAfter: next }, { ...wait, ...more })).result;
+  return (
+    await waitForRollout(
+      { rollout: next, rolloutAfter: next, events: jest.fn() },
+      { ...wait, ...more },
+    )
+  ).result;
 }
 
 test.each<[string, Answer[], string]>([

@@ -15,7 +15,10 @@ export interface RolloutWaitOptions extends Omit<WaitContext, 'terminal'> {
   readonly isDestroying: boolean;
   /** How long musterd or etcd may be unavailable. The default is a minute. */
   readonly outageTimeoutMs?: number;
-  readonly progress: Pick<RolloutProgressPrinter, 'prepare' | 'show' | 'setStatus'> | null;
+  readonly progress: Pick<
+    RolloutProgressPrinter,
+    'prepare' | 'show' | 'setStatus' | 'showErrorChecks'
+  > | null;
   /** Called with each response that is about the revision. */
   readonly onRollout?: (rollout: RolloutBody) => void;
 }
@@ -29,7 +32,7 @@ export interface RolloutWaitResult {
 /** How long the leader gets to undo a failed revision. Then the rollout counts as stuck. */
 const leaderUndoMs = 30_000;
 
-type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter'>;
+type Client = Pick<ApiClient, 'rollout' | 'rolloutAfter' | 'events'>;
 
 /**
  * Follows a rollout until it ends, or the user does not want to wait any longer.
@@ -79,6 +82,7 @@ export async function waitForRollout(
       `${error.message}; the revision is stored, and its rollout needs no further command`,
     );
   });
+  if (result === 'over') await progress?.showErrorChecks(client, revision);
   const rollout = last?.rollout ?? null;
   return { result: result === 'over' ? (resultOf(rollout, wait) ?? 'done') : result, rollout };
 }

@@ -407,7 +407,7 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['Route', route],
     ['RouteRedirectFrom', redirectedHosts],
     ['RouteAuth', routePasswords],
-    ['RouteAllow RouteAffinity RouteProtocol RouteTimeoutSec RouteReuse', any],
+    ['RouteAllow RouteAffinity RouteProtocol RouteTimeoutSec RouteReuse RouteErrorLimit', any],
     ['Files', files],
     ['Assets', any],
   ],

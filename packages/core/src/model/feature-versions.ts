@@ -33,6 +33,7 @@ const firstVersions = {
   packages: 17,
   firewall: 18,
   routeReuse: 19,
+  errorLimit: 19,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -47,7 +47,7 @@ export interface Capacity {
  * - 16: `isAtomic` in `revision/<project>/<n>`, and `notUndone` in `project/<name>`
  * - 17: `packages/<group>`, and `packages` in a machine's `system`
  * - 18: `firewall`
- * - 19: `hasReuse` in routes
+ * - 19: `hasReuse` in routes, and `errorCheck` in `change/<name>`
  */
 export const recordVersion = 19;
 

@@ -1,4 +1,5 @@
 import type { Assignment } from './assignment.ts';
+import type { ErrorComparison } from './traffic.ts';
 import type { Revision, Unit } from './unit.ts';
 
 /**
@@ -35,6 +36,17 @@ export interface RollingRequestGroup {
   readonly isRestart?: true;
   /** Present if the units have `Strategy=blue-green`, and their new file needs a restart. */
   readonly stage?: BlueGreenStage;
+  /** Present if the new file has `RouteErrorLimit=`, and needs a restart. */
+  readonly errorCheck?: ErrorCheck;
+}
+
+export const errorCheckResults = ['pending', 'passed', 'too-few'] as const;
+
+/** A check that has failed stays `pending`, so that a retry repeats it. */
+export interface ErrorCheck {
+  readonly result: (typeof errorCheckResults)[number];
+  /** The final counts. Absent while it is pending. */
+  readonly counts?: ErrorComparison | undefined;
 }
 
 /**
@@ -52,6 +64,7 @@ export type BlueGreenStage = (typeof blueGreenStages)[number];
  * - `crashed`: it has crashed after it had been up for `MinReadySec=`.
  * - `vanished`: the machine of a global copy has vanished before that time.
  * - `companion`: a unit that was restarted together with it has failed.
+ * - `errors`: its version has exceeded `RouteErrorLimit=`.
  */
 export const changeFailureCodes = [
   'failed',
@@ -59,10 +72,11 @@ export const changeFailureCodes = [
   'crashed',
   'vanished',
   'companion',
+  'errors',
 ] as const;
 
 /** The first copy that failed in a rolling update. While it is stored, the change is halted. */
-export interface ChangeFailure extends Omit<RollingRequestGroup, 'stage'> {
+export interface ChangeFailure extends Omit<RollingRequestGroup, 'stage' | 'errorCheck'> {
   /** The hash of the unit file with which the copy failed. */
   readonly hash: string;
   readonly unit: string;

@@ -19,10 +19,20 @@ export interface RouteTraffic {
   readonly minutes: readonly TrafficCounts[];
 }
 
+export interface CopyTraffic {
+  readonly unit: string;
+  readonly machine: string;
+  /** It may begin anew at any time, so only its increase has a meaning. */
+  readonly total: TrafficCounts;
+  /** Leaves out the time before the copy last came up, when it may have had another version. */
+  readonly lastMinute: TrafficCounts;
+}
+
 /** The counts of this machine's proxy. Reads throw while HAProxy does not answer. */
 export interface LocalTraffic {
   /** Omits routes without requests. */
   routes(minutes: number, project?: string): Promise<RouteTraffic[]>;
+  copies(): Promise<CopyTraffic[]>;
   /** Returns the counts since the start of musterd, by the name of the route as in `Route=`. */
   totals(): ReadonlyMap<string, TrafficCounts>;
 }
@@ -53,4 +63,12 @@ export function formatTraffic({ requests, errors, totalMs }: TrafficCounts) {
 export function describeTraffic(minute: TrafficCounts): string {
   const { rate, errors, time } = formatTraffic(minute);
   return minute.requests === 0 ? 'no requests' : `${rate} requests/s, ${errors} 5xx, mean ${time}`;
+}
+
+/** The responses of the copies that `RouteErrorLimit=` judges, and of those it compares them with. */
+export interface ErrorComparison {
+  readonly tested: Omit<TrafficCounts, 'totalMs'>;
+  readonly baseline: Omit<TrafficCounts, 'totalMs'>;
+  /** The number of proxies that gave no counts in the last poll. */
+  readonly silentProxies: number;
 }

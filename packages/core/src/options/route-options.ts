@@ -20,6 +20,7 @@ export const routeOptionNames = [
   'RouteProtocol',
   'RouteTimeoutSec',
   'RouteReuse',
+  'RouteErrorLimit',
 ] as const;
 
 /** The options of the proxy's unit that say how it learns a client's address. */
@@ -117,6 +118,14 @@ function readRedirects(
 /** A template is validated like an instance. That has a dot, so `%i` can be a whole host. */
 function sampleInstanceOf(name: string): string {
   return parseUnitName(name).isTemplate ? name.replace('@.', '@i0.i0.') : name;
+}
+
+/** Parses `RouteErrorLimit=`. On error, returns the problem as a sentence. */
+export function readErrorLimit(file: UnitFile): number | undefined | string {
+  const value = lastFleetLine(file, 'RouteErrorLimit');
+  if (value === null) return undefined;
+  if (/^\d{1,2}(?:\.\d+)? ?%$/.test(value)) return Number.parseFloat(value);
+  return `RouteErrorLimit=${value} needs a percentage below 100, as in RouteErrorLimit=5%`;
 }
 
 /** Parses `TrustedProxies=` and `ProxyProtocol=`. On error, returns the problem as a sentence. */

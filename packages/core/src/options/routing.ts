@@ -9,6 +9,7 @@ import { readRouteLines } from './route-lines.ts';
 import type { RouteParseContext } from './route-lines.ts';
 import {
   applyRouteOptions,
+  readErrorLimit,
   readTrustedProxies,
   routeOptionNames,
   strayRouteOptions,
@@ -26,6 +27,8 @@ export const routingOptionNames = [
 export interface UnitRouting {
   /** Absent without `Route=`. For a template, routes that depend on the instance are omitted. */
   readonly routes?: readonly Route[];
+  /** `RouteErrorLimit=`, from 0 to below 100. */
+  readonly errorLimitPercent?: number;
   /** Set for `Proxy=haproxy`. `certificates` is `internal` or the URL of an ACME directory. */
   readonly proxy?: { readonly certificates: string };
   /** Set for a proxy with `TrustedProxies=`. */
@@ -49,13 +52,17 @@ export function readRouting(
   if (unfit !== null) problems.push(`Ports=auto ${unfit}`);
   if (typeof proxy === 'string') problems.push(proxy);
   if (typeof trusted === 'string') problems.push(trusted);
+  const limit = routes === null ? undefined : readErrorLimit(source.file);
+  if (typeof limit === 'string') problems.push(limit);
   if (isAuto) warnings.push(...autoPortWarnings(source));
   const stray = strayRouteOptions(source.file);
   problems.push(...stray.problems);
   warnings.push(...stray.warnings);
   const findings = { problems, warnings };
   const trust = typeof trusted === 'object' && { trustedProxies: trusted };
-  if (routes !== null) return { routing: { routes, routingOption: 'Route=' }, ...findings };
+  const errors = typeof limit === 'number' && { errorLimitPercent: limit };
+  if (routes !== null)
+    return { routing: { routes, ...errors, routingOption: 'Route=' }, ...findings };
   if (typeof proxy === 'object')
     return { routing: { proxy, ...trust, routingOption: 'Proxy=' }, ...findings };
   return { routing: isAuto ? { routingOption: 'Ports=auto' } : {}, ...findings };

@@ -11,12 +11,14 @@ jest.setTimeout(240_000);
 /** Reads its secret and its runtime directory by their usual paths for each request. */
 const server = `const { readFileSync, writeFileSync } = require('fs');
 const [version, instance] = process.argv.slice(2);
+let count = 0;
 console.log('this is ' + version);
 writeFileSync('/run/site-' + instance + '/version', version);
 require('http').createServer((request, response) => {
   const secret = readFileSync('/run/credentials/site@' + instance + '.service/key');
   const noted = readFileSync(process.env.RUNTIME_DIRECTORY + '/version');
-  response.statusCode = version === 'bad' ? 500 : 200;
+  const isUnlucky = version === 'flaky' && request.url !== '/up' && ++count % 5 === 0;
+  response.statusCode = version === 'bad' || isUnlucky ? 500 : 200;
   request.resume().on('end', () => response.end([noted, secret, require('os').userInfo().username].join(' ')));
 }).listen(process.env.PORT);`;
 
@@ -40,8 +42,9 @@ process.stdin.on('data', () => {
 const lab = new Lab();
 const outside = new Outside(lab);
 let visits: Program;
+let socket: string;
 
-function apply(version: string) {
+function apply(version: string, more = '') {
   outside.write(
     'site@.service',
     `[Service]
@@ -58,6 +61,8 @@ CheckStartSec=${version === 'bad' ? 4 : 60}s
 MinReadySec=2s
 DrainSec=2min
 Strategy=blue-green
+RouteReuse=yes
+${more}
 `,
   );
   return lab.musterctl(['apply', '--yes', outside.directory]);
@@ -77,6 +82,7 @@ beforeAll(async () => {
   outside.write('muster.yaml', 'project: site\nunits:\n  site@: 2\n');
   expectSuccess(await apply('v1'));
   const { address } = cluster.at(1);
+  ({ socket } = cluster.at(1));
   const curl = `curl -s --noproxy '*' -H 'Host: site.test' ${address} || true`;
   await untilText(() => lab.net('sh', '-c', curl), /^v1/);
   visits = outside.start([process.execPath, '-e', visitor, '--', address]);
@@ -113,4 +119,29 @@ test('all requests switch to the new version at once, and an upload to the old o
   ]);
   expect(await processes()).toMatch(/^(\d+ node \S+ v2 [12]\n?){2}$/);
   expect((await lab.musterctl(['list-units'])).stdout).not.toContain('surge');
+});
+
+test('a version that fails every fifth request is rolled back, and its errors are shown', async () => {
+  const before = await processes();
+  expect(await apply('flaky', 'RouteErrorLimit=5%')).toMatchObject({
+    status: 1,
+    stderr: expect.stringMatching(/\d+ of \d+ responses were 5xx, and 0 of \d+ with the old/),
+  });
+  expect(await untilText(processes, /^(?![^]*flaky)/)).toBe(before);
+  await untilText(async () => `${visits.lines.at(-1)}`, /200 v2/);
+  expect((await lab.musterctl(['status', 'site'])).stdout).toMatch(/requests\/s, (?!0%)\S+ 5xx/);
+  const metrics = await lab.net('curl', '-s', '--unix-socket', socket, 'http://localhost/metrics');
+  expect(metrics).toMatch(/^muster_route_errors_total\{route="http:..site.test"\} [1-9]/m);
+});
+
+test('apply shows the counts of a good version, and warns on an idle site [nightly]', async () => {
+  expect(await apply('v3', 'RouteErrorLimit=5%')).toMatchObject({
+    status: 0,
+    stdout: expect.stringMatching(/has passed RouteErrorLimit=: 0 of \d{3,} responses/),
+  });
+  visits.child.kill();
+  expect(await apply('v4', 'RouteErrorLimit=5%')).toMatchObject({
+    status: 0,
+    stderr: expect.stringContaining('warning: site@.service had too few requests'),
+  });
 });

@@ -1,9 +1,15 @@
-import { Mutex, ReconcileLoop } from '@muster/core';
-import type { Clock } from '@muster/core';
-import { noTraffic, routeKey, sumTraffic, trafficHistoryMinutes } from '@muster/core/routes';
-import type { LocalTraffic, RouteTraffic, TrafficCounts } from '@muster/core/routes';
+import { groupBy, Mutex, ReconcileLoop } from '@muster/core';
+import type { Address, Clock } from '@muster/core';
+import {
+  isIpAddress,
+  noTraffic,
+  routeKey,
+  sumTraffic,
+  trafficHistoryMinutes,
+} from '@muster/core/routes';
+import type { CopyTraffic, LocalTraffic, RouteTraffic, TrafficCounts } from '@muster/core/routes';
 import type { CounterRow, WorkerCounters } from '../haproxy/counters.ts';
-import { backendNameOf } from '../haproxy/tables.ts';
+import { addressKey, backendNameOf, backendServerName } from '../haproxy/tables.ts';
 import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 
 const minuteMs = 60_000;
@@ -24,6 +30,10 @@ class TrafficSeries {
     if (last && now - last.at < sampleMs) last.counts = sumTraffic([last.counts, counts]);
     else this.#samples.push({ at: now, counts });
     while (now - (this.#samples[0]?.at ?? now) >= keptMinutes * minuteMs) this.#samples.shift();
+  }
+
+  forgetMinutes(): void {
+    this.#samples.length = 0;
   }
 
   minutes(length: number, now: number): TrafficCounts[] {
@@ -47,6 +57,8 @@ export class TrafficMeter implements LocalTraffic {
   readonly #workers = new Map<number, { at: number; rows: Map<string, CounterRow> }>();
   /** By main backend. */
   readonly #routes = new Map<string, TrafficSeries>();
+  /** By `addressKey`. */
+  #copies = new Map<string, { address: Address; series: TrafficSeries }>();
   #sampledAt: number | null = null;
 
   constructor({ host, clock, log }: ProxyDependencies, state: SharedProxyState) {
@@ -70,6 +82,16 @@ export class TrafficMeter implements LocalTraffic {
         const minutes = this.#routes.get(backend)?.minutes(length, now) ?? [];
         return minutes.some(({ requests }) => requests > 0) ? { route, minutes } : [];
       });
+  }
+
+  async copies(): Promise<CopyTraffic[]> {
+    const now = await this.#refresh();
+    return [...this.#copies.values()].flatMap(({ address: { unit, machine }, series }) => {
+      const { total } = series;
+      return total.requests === 0
+        ? []
+        : { unit, machine, total, lastMinute: sumTraffic(series.minutes(1, now)) };
+    });
   }
 
   totals(): ReadonlyMap<string, TrafficCounts> {
@@ -119,11 +141,32 @@ export class TrafficMeter implements LocalTraffic {
       this.#routes.set(backend, series);
       series.add(counts, now, trafficHistoryMinutes);
     }
+    this.#countCopies(increases, now);
     const loaded = new Set(this.#loadedRoutes().map(({ backend }) => backend));
     for (const backend of this.#routes.keys())
       if (!loaded.has(backend)) this.#routes.delete(backend);
     for (const [pid, { at }] of this.#workers) if (now - at > minuteMs) this.#workers.delete(pid);
     this.loop.setResync(workers.length > 1 ? drainingSampleMs : sampleMs);
+  }
+
+  #countCopies(increases: readonly (CounterRow & { counts: TrafficCounts })[], now: number): void {
+    const records = this.#state.records();
+    if (typeof records === 'string') return;
+    const byServer = groupBy(increases, ({ address }) => address);
+    const before = this.#copies;
+    this.#copies = new Map();
+    for (const address of records.addresses.records.values()) {
+      const { ip, routes, isUp, isStandby, modRevision } = address;
+      if (routes === undefined || !isIpAddress(ip)) continue;
+      const known = before.get(addressKey(address));
+      const series = known?.series ?? new TrafficSeries();
+      this.#copies.set(addressKey(address), { address, series });
+      for (const port of new Set(routes.map((route) => route.port)))
+        for (const { counts } of byServer.get(backendServerName({ ip, port })) ?? [])
+          series.add(counts, now, 1);
+      if (isUp && !isStandby && known && known.address.modRevision !== modRevision)
+        series.forgetMinutes();
+    }
   }
 
   #increases({ pid, rows }: WorkerCounters, now: number) {

@@ -52,6 +52,10 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
       await openRequest()
     )(404);
     expect(await counted(6)).toEqual([6, 3]);
+    const counts = { requests: 6, errors: 3 };
+    expect(await entry.keeper.traffic?.copies()).toMatchObject([
+      { unit: 'web.service', total: counts, lastMinute: counts },
+    ]);
     expect(await entry.keeper.traffic?.routes(1, 'other')).toEqual([]);
     entry.skippedMs += 3_600_000;
     expect(await counted(0)).toEqual([0, 0]);

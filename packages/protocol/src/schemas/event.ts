@@ -2,6 +2,7 @@ import type {
   Assignment,
   Brake,
   ChangeFailure,
+  ErrorCheck,
   Identity,
   MachineLoss,
   Machine,
@@ -34,6 +35,7 @@ export const eventTypes = [
   'change-failed',
   'change-rolled-back',
   'change-cleared',
+  'change-checked',
   'machine-joined',
   'machine-changed',
   'machine-away',
@@ -142,6 +144,7 @@ type EventDetails =
       'change-failed' | 'change-rolled-back' | 'change-cleared',
       { name: string } & Pick<ChangeFailure, 'hash' | 'code' | 'invocationId' | 'rolledBack'>
     >
+  | EventOf<'change-checked', { name: string } & ErrorCheck>
   | ChangeOf<
       'machine-joined' | 'machine-changed' | 'machine-away' | 'machine-back' | 'machine-left',
       MachineEventFields

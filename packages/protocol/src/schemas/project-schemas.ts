@@ -235,7 +235,7 @@ const failure = Type.Object(
       'The failed run, for `invocation` of the journal. null: it is not known.',
     ),
     code: optionalString(
-      'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished` or `companion`. A later version may have others.',
+      'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished`, `companion` or `errors`. A later version may have others.',
     ),
     isStored: optionalTrue('The failure stops the update until it is retried.'),
     rollback: optionalObject(
@@ -255,6 +255,9 @@ export const rolloutResponse = snapshotResponse('Rollout', {
     description: 'The stored revisions that were completed.',
   }),
   isAtomic: optionalTrue('The leader will undo this revision if a unit fails.'),
+  checksErrors: optionalTrue(
+    'An update with `RouteErrorLimit=` is under way. Its result is the event `change-checked` or `change-failed`.',
+  ),
   notUndone: optionalString('Why the leader has refused to undo this revision.'),
   undoes: optionalObject(
     { number: uint(), why: Type.String() },

@@ -88,3 +88,14 @@ export const trafficQuery = Type.Object({
   project: optionalString('Only the routes of this project.'),
   period: Type.Optional(enumOf(['minute', 'hour'], { description: 'The default is `minute`.' })),
 });
+
+export const copyTrafficResponse = Type.Object({
+  copies: Type.Array(
+    Type.Object({
+      unit: Type.String(),
+      machine: Type.String(),
+      total: trafficCounts,
+      lastMinute: trafficCounts,
+    }),
+  ),
+});

@@ -1,6 +1,7 @@
 import {
   blueGreenStages,
   changeFailureCodes,
+  errorCheckResults,
   groupBy,
   parseRecord,
   escapeControls,
@@ -9,11 +10,24 @@ import type {
   RollingUpdate,
   RollingUpdateFields,
   ChangeFailure,
+  ErrorCheck,
   JsonFields,
   ParseResult,
   RollingRequestGroup,
 } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
+import * as field from './fields.ts';
+
+const responses = field.object<{ requests: number; errors: number }>({
+  requests: field.count,
+  errors: field.count,
+});
+const readErrorCheck = field.object<ErrorCheck>({
+  result: field.oneOf(errorCheckResults),
+  counts: field.optional(
+    field.object({ tested: responses, baseline: responses, silentProxies: field.count }),
+  ),
+});
 
 export function encodeRollingUpdate(change: RollingUpdateFields, nonce: string): string {
   const { lastHealthy, requests, failures, trials, forgiven } = change;
@@ -36,6 +50,7 @@ export function parseRollingUpdate(name: string, stored: StoredKey): ParseResult
     requests: f.objects('requests').map((request) => ({
       ...readRequest(request),
       ...(request.has('stage') && { stage: request.oneOf('stage', blueGreenStages) }),
+      ...(request.has('errorCheck') && { errorCheck: readErrorCheck(request, 'errorCheck') }),
     })),
     failures: f.objects('failures').map(readFailure),
     trials: f.listOfTexts('trials'),

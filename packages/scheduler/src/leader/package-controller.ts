@@ -3,6 +3,7 @@ import type { CommitResult, PackageUpdates } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { nextPackageStep } from '../os-packages/next-step.ts';
 import type { PackageStep } from '../os-packages/next-step.ts';
+import type { ErrorCounter } from './error-counter.ts';
 import { waitUntilVisible } from './read-your-writes.ts';
 import { rebootTaskWrite } from './reboot-coordinator.ts';
 import type { TermContext } from './scheduler-options.ts';
@@ -14,10 +15,12 @@ const absenceLimitMs = 60_000;
 /** Carries out the steps of package rollouts, for one term of a leader. */
 export class PackageController {
   readonly #context: TermContext;
+  readonly #errors: ErrorCounter;
   /** Since when each canary has been absent, in boot-clock ms. */
   #absentSince: ReadonlyMap<string, number> = new Map();
 
-  constructor(context: TermContext) {
+  constructor(context: TermContext, errors: ErrorCounter) {
+    this.#errors = errors;
     this.#context = context;
   }
 
@@ -39,7 +42,8 @@ export class PackageController {
       const [snapshot, at] = [view.snapshot(), clock.now()];
       const updates = snapshot.packageUpdates.get(group);
       if (updates === undefined) continue;
-      const step = nextPackageStep({ snapshot, model, at, isLongAbsent }, updates);
+      const errorCounts = (of: Model) => this.#errors.follow(of);
+      const step = nextPackageStep({ snapshot, model, at, isLongAbsent, errorCounts }, updates);
       if (step.type === 'wait') {
         if (step.until !== undefined) deadlines.push(clock.monotonic() + step.until - at);
         continue;

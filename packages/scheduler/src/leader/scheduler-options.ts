@@ -1,6 +1,7 @@
 import type {
   LeaderCampaign,
   Clock,
+  ClusterSnapshot,
   ClusterView,
   CommitResult,
   EtcdMemberProber,
@@ -10,6 +11,7 @@ import type {
   ReconcilePassMetrics,
   StoreConnectivity,
 } from '@muster/core';
+import type { CopyTraffic } from '@muster/core/routes';
 import type { ReplicaOptions } from '../files/bundle-replica-controller.ts';
 import type { SchedulerGauges } from './plan-counts.ts';
 
@@ -22,6 +24,11 @@ export interface SchedulerOptions extends ReplicaOptions {
   readonly leases: LeaseAgeReader;
   /** Probes the members of etcd. Without it, no machine that runs a member is rebooted. */
   readonly members?: EtcdMemberProber;
+  /** Returns the counts of each proxy that answers, for `RouteErrorLimit=`. */
+  readonly copyTraffic?: (
+    snapshot: ClusterSnapshot,
+    signal: AbortSignal,
+  ) => Promise<ReadonlyMap<string, readonly CopyTraffic[]>>;
   readonly clock: Clock;
   readonly log: Log;
   /** The TTL of machine leases. See `FailureDetectorOptions.machineTtlMs`. */

@@ -9,6 +9,7 @@ import { TimerController } from '../timers/timer-controller.ts';
 import type { TimerRecordWrites } from '../timers/timer-controller.ts';
 import { earliestDeadline, WakeTimer } from './wake-timer.ts';
 import { forgottenMachines, nextBrakeRecord, obsoleteLossRecords } from '../liveness/brake.ts';
+import { ErrorCounter } from './error-counter.ts';
 import { GarbageCollector } from './garbage-collection.ts';
 import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
 import type { LivenessReport } from '../liveness/failure-detector.ts';
@@ -95,6 +96,7 @@ export class LeaderTerm {
   readonly #rollouts: RolloutController;
   readonly #reboots: RebootCoordinator;
   readonly #packages: PackageController;
+  readonly #errors: ErrorCounter;
   readonly #restores: RestoreController;
   readonly #routes: RouteHostController;
   readonly #timers: TimerController;
@@ -122,7 +124,8 @@ export class LeaderTerm {
     this.#failureDetector = new FailureDetector(context);
     this.#rollouts = new RolloutController(context);
     this.#reboots = new RebootCoordinator(context);
-    this.#packages = new PackageController(context);
+    this.#errors = new ErrorCounter(context, () => this.#loop.kick());
+    this.#packages = new PackageController(context, this.#errors);
     this.#restores = new RestoreController(context);
     this.#routes = new RouteHostController(context);
     this.#timers = new TimerController(context);
@@ -289,6 +292,7 @@ export class LeaderTerm {
       termStart: (this.#termStart ??= { revision: snapshot.revision, at: now }),
       forgotten: forgottenMachines(model),
       ...this.#previous,
+      errorCounts: this.#errors.follow(model),
       maxReasons,
       maxChanges: maxChangesFor(report),
     };

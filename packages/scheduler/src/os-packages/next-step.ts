@@ -8,8 +8,9 @@ import {
   withNewFreeze,
 } from '@muster/core';
 import type { Canary, ClusterSnapshot, PackageUpdates, RequestedMove } from '@muster/core';
+import type { ErrorComparison } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
-import { crashesOn, planSoakLoad, soakFailure } from './soak.ts';
+import { crashesOn, planSoakLoad, soakErrorFailure, soakFailure } from './soak.ts';
 
 const freezeEveryMs = 6 * 3_600_000;
 /** A machine that needs longer for its download waits for the next freeze. */
@@ -25,6 +26,8 @@ export interface PackageContext {
   readonly at: number;
   /** Whether this absent machine has been gone for longer than a restart of its network takes. */
   readonly isLongAbsent: (id: string) => boolean;
+  /** Returns what the leader has counted for `RouteErrorLimit=`. */
+  readonly errorCounts: (model: Model) => ReadonlyMap<string, ErrorComparison>;
 }
 
 export type PackageStep =
@@ -131,7 +134,10 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
     const packages = packageReportOf(snapshot, updates, id)?.versions ?? {};
     return write({ ...updates, canary: { ...canary, packages, soak: started } });
   }
-  const failure = begun.bootId === bootId ? soakFailure(model, canary) : 'it has rebooted';
+  const failure =
+    begun.bootId === bootId
+      ? (soakFailure(model, canary) ?? soakErrorFailure(model, canary, context.errorCounts(model)))
+      : 'it has rebooted';
   if (failure !== null) return stop(context, updates, id, `During the soak, ${failure}.`);
   // Without its musterd, the machine reports no crashes.
   if (awaySince !== null) return wait;

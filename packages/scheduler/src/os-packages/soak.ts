@@ -6,12 +6,16 @@ import {
   movesUnderWay,
   maxParallelMoves,
   osUpdatesRequester,
+  templateOrName,
   unexercisedServices,
 } from '@muster/core';
 import type { Canary, PackageUpdates, RequestedMove } from '@muster/core';
+import { describeErrorCounts, errorCheckBounds, exceedsErrorLimit } from '@muster/core/routes';
+import type { ErrorComparison } from '@muster/core/routes';
 import { hasFailedOn, healthStatusOn, hostOfHolder, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { movingUnits } from '../model/stored-moves.ts';
+import { instancesOf } from '../model/workload.ts';
 import { affinityGroupOf, decideMove } from '../moves/decide-move.ts';
 import { initialMoveFields, moveOrderFor } from '../moves/move-group.ts';
 import { isFailing } from '../reboots/health.ts';
@@ -47,6 +51,39 @@ export function soakFailure(model: Model, canary: Canary): string | null {
   // The leader may have taken a failed unit back before its state was seen here.
   const moves = movesUnderWay(snapshot.moves).filter(({ to }) => to === machine);
   return moves.find(({ failure, units }) => failure && units.some(counts))?.failure ?? null;
+}
+
+/** Returns the services on the canary that have `RouteErrorLimit=`, with their copies there and elsewhere. */
+export function soakedRoutes(model: Model, canary: Canary) {
+  const limits = new Map<string, number>();
+  for (const { name, requirements } of model.hosts.get(canary.machine)?.placed.values() ?? []) {
+    const limit = requirements.errorLimitPercent;
+    if (limit === undefined || isExcused(canary, name)) continue;
+    if (!isBeingDeployed(model, name, canary.machine)) limits.set(templateOrName(name), limit);
+  }
+  return [...limits].map(([name, limit]) => {
+    const copies = instancesOf(model, name)
+      .flatMap((unit) => [...(model.snapshot.addresses.get(unit)?.values() ?? [])])
+      .filter(({ unit, machine }) => !isBeingDeployed(model, unit, machine));
+    const tested = copies.filter(({ machine, isUp }) => isUp && machine === canary.machine);
+    const baseline = copies.filter(({ machine }) => machine !== canary.machine);
+    return { key: `${name} on ${canary.machine}`, name, limit, tested, baseline };
+  });
+}
+
+/** Returns which service on the canary has exceeded its `RouteErrorLimit=`, or null. */
+export function soakErrorFailure(
+  model: Model,
+  canary: Canary,
+  all: ReadonlyMap<string, ErrorComparison>,
+): string | null {
+  for (const { key, name, limit } of soakedRoutes(model, canary)) {
+    const counts = all.get(key);
+    if (counts === undefined || counts.tested.requests < errorCheckBounds.minRequests) continue;
+    if (exceedsErrorLimit(counts, limit))
+      return `${name} has exceeded RouteErrorLimit=${limit}%: ${describeErrorCounts(counts, 'on other machines')}`;
+  }
+  return null;
 }
 
 /** A rolling update judges its new version, whose failure says nothing about the packages. */

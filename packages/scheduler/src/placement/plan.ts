@@ -6,6 +6,7 @@ import type {
   RequestedMove,
   StartedMove,
 } from '@muster/core';
+import type { ErrorComparison } from '@muster/core/routes';
 import type { UpSinceTimes } from './up-timer.ts';
 
 /** The usual `PlanOptions.maxChanges`. musterd renews no lease while it plans that many units. */
@@ -51,6 +52,8 @@ export interface PlanOptions {
   readonly observedConditions?: RescheduleObservations;
   /** `Plan.arrivals` of the previous plan. Absent for a new leader. */
   readonly arrivals?: UpSinceTimes;
+  /** What this leader has counted for `RouteErrorLimit=`, by `ComparedCopies.key`. */
+  readonly errorCounts?: ReadonlyMap<string, ErrorComparison>;
 }
 
 /**

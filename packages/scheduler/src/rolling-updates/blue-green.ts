@@ -14,6 +14,7 @@ import { hasClients, hasFailedOn, holderOf, isRunning } from '../hosts/unit-stat
 import type { Model } from '../model/model.ts';
 import { needsSurgeCopy } from '../model/rolling-units.ts';
 import type { PlanState } from '../placement/plan-state.ts';
+import { awaitsErrorCheck } from './error-checks.ts';
 import { rollingUpdateFaultOf } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
 import { hasRunningAgent } from './members.ts';
@@ -96,7 +97,7 @@ function nextStage(
   { model, upTimer }: PlanState,
   stage: BlueGreenStage | undefined,
   { waiting, updated }: Omit<ChangeMembers, 'units'>,
-  { failures, lastHealthy }: RollingUpdateFields,
+  { failures, lastHealthy, requests }: RollingUpdateFields,
 ): BlueGreenStage {
   const { snapshot } = model;
   const all = [...waiting, ...updated];
@@ -133,7 +134,8 @@ function nextStage(
     const ms = lastHealthy.get(name) === hash ? availability.minReadyMs : replacement.canaryMs;
     return address.isStandby !== true && upTimer.hasLasted(snapshot, address, ms);
   });
-  return available.length === all.length ? 'restarting' : stage;
+  const isChecked = !all.some(({ unit }) => awaitsErrorCheck(requests, unit));
+  return isChecked && available.length === all.length ? 'restarting' : stage;
 }
 
 /**

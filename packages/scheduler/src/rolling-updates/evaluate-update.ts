@@ -31,6 +31,8 @@ import {
   hasSurgeCopies,
   surgeFaultOf,
 } from './blue-green.ts';
+import { awaitsErrorCheck, judgeErrorChecks, needsErrorCheck } from './error-checks.ts';
+import type { ErrorVerdicts } from './error-checks.ts';
 import { crashDuringChange, crashFaultOf, requirementsOf, rollingUpdateFaultOf } from './faults.ts';
 import type { ChangeFault } from './faults.ts';
 import { wasFailedCopyStopped, recoveredFailedCopy } from './failure-recovery.ts';
@@ -44,7 +46,7 @@ export interface RollingUpdateStatus {
   readonly record: RollingUpdateFields;
   /** Whether all copies on machines with an agent are updated, and at least one is available. */
   readonly isComplete: boolean;
-  /** Whether the change still needs a new copy that has been up for `CanarySec=`. */
+  /** Whether the change still needs a new copy that has been up for `CanarySec=`, or its error check. */
   readonly awaitsCanary: boolean;
   /** The copies that this plan newly marks for a rollback. */
   readonly rollbacks: readonly ChangeMember[];
@@ -79,14 +81,32 @@ export function evaluateRollingUpdate(
   const before = { lastHealthy, requests, trials, ...remaining };
   // The snapshot still has a failure that is cleared here, so leave new faults to the next plan.
   const isClearing = remaining.failures.length < (stored?.failures.length ?? 0);
+  const { ended, faults } = judgeErrorChecks(plan, name, before);
+  // An instance that was added later is in no request, but may have the version with the errors.
+  const updated = all.updated.filter(
+    ({ unit }) => isLive(unit) || findBlockingFailure(before.failures, unit)?.code === 'errors',
+  );
   const { failures, rollbacks } = isClearing
     ? { failures: remaining.failures, rollbacks: [] }
-    : withFaults(plan, members, { record: before, since: stored?.createRevision ?? Infinity });
+    : withFaults(
+        plan,
+        { ...members, updated },
+        {
+          record: before,
+          faults,
+          since: stored?.createRevision ?? Infinity,
+        },
+      );
   const { isAvailable, awaitsCanary } = availabilityOf(plan, members, before);
   const hasSucceeded = failures.length === 0 && !isClearing && isAvailable && !awaitsCanary;
   const isComplete = hasSucceeded && !hasSurgeCopies(model, name);
   const staged = advanceBlueGreenStages(plan, members, { ...before, failures });
-  const evaluated = { ...before, failures, requests: staged };
+  // A verdict takes effect in the next plan, so that it is stored before the record is removed.
+  const checked = staged.map((request) => {
+    const errorCheck = ended.get(request.id);
+    return errorCheck === undefined ? request : { ...request, errorCheck };
+  });
+  const evaluated = { ...before, failures, requests: checked };
   const record =
     failures.length === 0 || isClearing ? evaluated : withoutCompleted(plan, members, evaluated);
   return { record, isComplete, awaitsCanary, rollbacks };
@@ -144,7 +164,13 @@ function requestsOf(
     added.set(rolling.id, added.get(rolling.id) !== false && isSame);
   }
   const requests = [...added].map(([id, isRestart]): RollingRequestGroup => {
-    return isRestart ? { id, isRestart } : { id };
+    if (isRestart) return { id, isRestart };
+    const isChecked = units
+      .filter(
+        ({ name, hash, rolling }) => rolling?.id === id && stored?.lastHealthy.get(name) !== hash,
+      )
+      .some((unit) => needsErrorCheck(model, unit));
+    return isChecked ? { id, errorCheck: { result: 'pending' } } : { id };
   });
   return [...known, ...requests];
 }
@@ -238,25 +264,34 @@ function isOnTrial(plan: PlanState, members: ChangeMembers, id: string): boolean
 function withFaults(
   plan: PlanState,
   members: ChangeMembers,
-  { record, since }: { readonly record: RollingUpdateFields; readonly since: number },
+  {
+    record,
+    faults,
+    since,
+  }: Pick<ErrorVerdicts, 'faults'> & {
+    readonly record: RollingUpdateFields;
+    readonly since: number;
+  },
 ): Pick<RollingUpdateStatus, 'rollbacks'> & Pick<RollingUpdate, 'failures'> {
   const { model } = plan;
   let { failures } = record;
   const rollbacks: ChangeMember[] = [];
-  const note = (unit: Unit, machine: string, fault: ChangeFault, isOfSurge = false): void => {
+  const note = (unit: Unit, machine: string, fault: ChangeFault, isOfVersion = false): void => {
     const { name, hash, rolling } = unit;
     const found = record.requests.find(({ id }) => id === rolling?.id);
     if (found === undefined || findBlockingFailure(failures, unit) !== null) return;
-    const { stage: _stage, ...request } = found;
+    const { stage: _stage, errorCheck: _check, ...request } = found;
     // An instance never fails the last healthy version, so that a rollback to it stays possible.
-    if (!isOfSurge && request.isRestart !== true && record.lastHealthy.get(name) === hash) return;
+    if (!isOfVersion && request.isRestart !== true && record.lastHealthy.get(name) === hash) return;
     failures = [...failures, { ...request, hash, unit: name, machine, ...fault, rolledBack: [] }];
   };
+  for (const { instance, machine, ...fault } of faults) note(instance, machine, fault, true);
   for (const member of members.updated.filter(isAssignmentCurrent)) {
     const { unit, copy } = member;
     const fault = vanishingOf(plan, record, copy.machine) ?? faultOfMember(model, member);
-    if (fault === null) continue;
-    note(unit, copy.machine, fault);
+    // Too many errors are the fault of a version, so all its copies are rolled back.
+    if (fault === null && findBlockingFailure(failures, unit)?.code !== 'errors') continue;
+    if (fault !== null) note(unit, copy.machine, fault);
     if (copy.modRevision < since || !mayRollBack(model, member, { ...members, failures })) continue;
     failures = markForRollback(failures, member);
     rollbacks.push(member);
@@ -323,6 +358,11 @@ function availabilityOf(
     const { availability, replacement } = unitFactsIn(snapshot, name, hash).requirements;
     return replacement.canaryMs > availability.minReadyMs && lastHealthy.get(name) !== hash;
   });
+  // A request that has not begun must not keep the copies of another one from becoming available.
+  const begun = updated.length > 0 ? updated.map(({ unit }) => unit) : launched;
+  const awaitsCounts = begun.some(
+    (unit) => awaitsErrorCheck(requests, unit) && findBlockingFailure(failures, unit) === null,
+  );
   const hasCanary = (): boolean =>
     available.some((each) =>
       hasLasted(each, requirementsOf(model, each.copy).replacement.canaryMs),
@@ -335,7 +375,7 @@ function availabilityOf(
     launched.some((unit) => isBetweenMachines(model, unit));
   return {
     isAvailable: launched.length === 0 || (!isBusy && available.length > 0),
-    awaitsCanary: needsCanary && !hasCanary(),
+    awaitsCanary: (needsCanary && !hasCanary()) || awaitsCounts,
   };
 }
 

@@ -16,6 +16,8 @@ const afterCrashMs = 10 * 60_000;
 
 /** Returns the copy that caused the failure, if it is still meant to run with the new file. */
 function retriedCopy({ snapshot }: Model, failure: ChangeFailure): Assignment | null {
+  // Such a copy has been up all along, so that proves nothing.
+  if (failure.code === 'errors') return null;
   const { unit, machine, hash, rolledBack } = failure;
   const record = snapshot.units.get(unit);
   const { isGlobal } = unitFactsIn(snapshot, unit, hash);

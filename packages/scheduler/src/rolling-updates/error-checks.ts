@@ -1,0 +1,128 @@
+import {
+  findBlockingFailure,
+  holderAssignmentsOf,
+  isSurgeName,
+  surgeNameOf,
+  surgeSourceHash,
+  unitFactsIn,
+} from '@muster/core';
+import type { ErrorCheck, RollingUpdateFields, Unit } from '@muster/core';
+import {
+  describeErrorCounts,
+  errorCheckBounds,
+  errorPercent,
+  exceedsErrorLimit,
+  noTraffic,
+} from '@muster/core/routes';
+import { hasReachedDesiredState, reportedState } from '../hosts/unit-status.ts';
+import type { Model } from '../model/model.ts';
+import { turnRestartsCopy } from '../model/rolling-units.ts';
+import { instancesOf, workloadOf } from '../model/workload.ts';
+import type { PlanState } from '../placement/plan-state.ts';
+import type { ChangeFault } from './faults.ts';
+
+interface Copy {
+  readonly unit: string;
+  readonly machine: string;
+}
+
+/** Two groups of copies whose responses the leader counts, for as long as the key is asked for. */
+export interface ComparedCopies {
+  readonly key: string;
+  /** These are meant to get requests now. */
+  readonly tested: readonly Copy[];
+  readonly baseline: readonly Copy[];
+}
+
+/** Whether the unit is about to be restarted with a file that has `RouteErrorLimit=`. */
+export function needsErrorCheck(model: Model, { name }: Unit): boolean {
+  const next = model.pending.get(name);
+  if (next?.requirements.errorLimitPercent === undefined) return false;
+  return holderAssignmentsOf(model.snapshot, name).some((copy) =>
+    turnRestartsCopy(model, next, copy),
+  );
+}
+
+export function awaitsErrorCheck(
+  requests: RollingUpdateFields['requests'],
+  { rolling }: Unit,
+): boolean {
+  return requests.find(({ id }) => id === rolling?.id)?.errorCheck?.result === 'pending';
+}
+
+/** Returns the requests of a rolling update that wait for the verdict of `RouteErrorLimit=`. */
+export function pendingErrorChecks(model: Model, name: string, record: RollingUpdateFields) {
+  return record.requests.flatMap(({ id, errorCheck }) => {
+    if (errorCheck?.result !== 'pending') return [];
+    const units = workloadOf(model, name).units.filter(
+      (unit) =>
+        unit.rolling?.id === id &&
+        unit.desiredState === 'launched' &&
+        findBlockingFailure(record.failures, unit) === null,
+    );
+    return units.length === 0
+      ? []
+      : { id, key: `${name} ${id}`, ...copiesByVersion(model, name, units) };
+  });
+}
+
+function copiesByVersion(model: Model, name: string, units: readonly Unit[]) {
+  const { assignments, addresses, files } = model.snapshot;
+  const tested: (Copy & { readonly instance: Unit })[] = [];
+  const baseline: Copy[] = [];
+  const hashes = new Set(units.map(({ hash }) => hash));
+  for (const own of instancesOf(model, name)) {
+    const instance = units.find((each) => each.name === own);
+    const copies = [own, surgeNameOf(own)].flatMap((unit) => [
+      ...(assignments.get(unit)?.values() ?? []),
+    ]);
+    for (const { unit, machine } of copies) {
+      const hash = reportedState(model, unit, machine)?.hash ?? '';
+      const version = isSurgeName(unit) ? surgeSourceHash(files.get(hash)) : hash;
+      const isStandby = addresses.get(unit)?.get(machine)?.isStandby === true;
+      // Until a restarted copy is up, its counts are those of the old version.
+      const isNew = hashes.has(version ?? '') && hasReachedDesiredState(model, unit, machine);
+      if (!isNew) baseline.push({ unit, machine });
+      else if (instance && !isStandby) tested.push({ unit, machine, instance });
+    }
+  }
+  return { tested, baseline };
+}
+
+export interface ErrorVerdicts {
+  /** The checks that have ended without a failure, by the id of their request. */
+  readonly ended: ReadonlyMap<string, ErrorCheck>;
+  readonly faults: readonly (ChangeFault & { readonly instance: Unit; readonly machine: string })[];
+}
+
+/** Judges the new version by the counts so far. Its time runs while one of its copies serves. */
+export function judgeErrorChecks(
+  { model, options, upTimer }: PlanState,
+  name: string,
+  record: RollingUpdateFields,
+): ErrorVerdicts {
+  const { minRequests, minMs, maxMs } = errorCheckBounds;
+  const ended = new Map<string, ErrorCheck>();
+  const faults: ErrorVerdicts['faults'][number][] = [];
+  for (const { id, key, tested } of pendingErrorChecks(model, name, record)) {
+    if (tested[0] === undefined) continue;
+    const { instance, machine } = tested[0];
+    const { requirements } = unitFactsIn(model.snapshot, instance.name, instance.hash);
+    const { errorLimitPercent: limit = 100, replacement } = requirements;
+    const silentProxies = model.snapshot.proxies.size;
+    const counts = options.errorCounts?.get(key) ?? {
+      tested: noTraffic,
+      baseline: noTraffic,
+      silentProxies,
+    };
+    const hasLasted = (ms: number): boolean =>
+      upTimer.hasRunLasted(key, Math.max(ms, replacement.canaryMs));
+    const [isOver, hasEnough] = [hasLasted(maxMs), counts.tested.requests >= minRequests];
+    if ((hasEnough || isOver) && exceedsErrorLimit(counts, limit)) {
+      const reason = `${describeErrorCounts(counts, 'with the old version')} (RouteErrorLimit=${limit}%)`;
+      faults.push({ instance, machine, code: 'errors', reason, invocationId: null });
+    } else if (isOver || (hasEnough && errorPercent(counts.tested) <= limit && hasLasted(minMs)))
+      ended.set(id, { result: hasEnough ? 'passed' : 'too-few', counts });
+  }
+  return { ended, faults };
+}
