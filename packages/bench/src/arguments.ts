@@ -20,6 +20,7 @@ const ownCases = [
   'names',
   'outage',
   'route-outage',
+  'routes',
   'runs',
   'sync',
 ] as const;
@@ -84,7 +85,7 @@ root. Without options, it measures starts, a cluster at rest and failover in at 
   --parts LIST   of the case files, with commas: small (20,000 files), many (176,000 files),
                  large (4 GiB); the default is all three, and with --quick small.
                  Of the case blue-green: one, three (machines); with --quick three.
-                 Of the case deploy: names, routes, single (a route on one machine, and its speed).
+                 Of the case deploy: names, routes, single (a route on one machine).
                  Of the case nomad: ${nomadParts.join(', ')}
   --nomad PATH   Nomad's executable, which the case nomad measures beside muster
   --against DIR  compares with the build in DIR, which scripts/build-release --deb makes

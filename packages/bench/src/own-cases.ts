@@ -17,6 +17,7 @@ import { runRows } from './runs.ts';
 import { setupRows } from './setup.ts';
 import { packagedNode } from './shape.ts';
 import { syncRows } from './sync.ts';
+import { throughputRows } from './throughput.ts';
 
 /** The cases with machines of their own that `--all` has. The others are too long for it. */
 export const casesOfAll: readonly OwnCase[] = ['containers', 'join', 'names', 'sync'];
@@ -52,6 +53,7 @@ const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => 
   names: nameRows,
   outage: nameOutageRows,
   'route-outage': routeOutageRows,
+  routes: (lab, add, { isQuick }) => throughputRows(lab, add, isQuick ? 1 : 3),
   runs: runRows,
   sync: syncRows,
 };

@@ -1,5 +1,3 @@
-import { execFileSync } from 'node:child_process';
-import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster } from '@muster/lab/cluster';
 import { monotonicMs } from '@muster/lab/fixtures/name-clients';
@@ -15,9 +13,10 @@ import { step } from './progress.ts';
 import { seconds } from './row.ts';
 import type { AddRows, Row } from './row.ts';
 import { rowOf } from './deploys.ts';
-import { throughputRows } from './throughput.ts';
+import { chosenSystem } from './shape.ts';
 
 const entries = [1, 2, 3];
+const shopLines = 'RouteReuse=yes';
 const outageMs = 10 * 60_000;
 const certificateSeconds = 120;
 const succeeded: Ran = { status: 0, stdout: '', stderr: '' };
@@ -26,7 +25,11 @@ const succeeded: Ran = { status: 0, stdout: '', stderr: '' };
 export function routeRows(lab: Lab, add: AddRows): Promise<void> {
   return withOutside(lab, async (outside) => {
     // Machine 1 stays up for musterctl and the WebSocket, so the shop runs on the others.
-    const site = new Site(await Cluster.up(3, {}, lab), outside, { entries, hosts: [2, 3] });
+    const site = new Site(await Cluster.up(3, chosenSystem(), lab), outside, {
+      entries,
+      hosts: [2, 3],
+      shopLines,
+    });
     await measureChanges(site, 'route', add, {
       drain: () => site.shop.drain(),
       'rolling reboot': () => site.reboot([2, 3]),
@@ -34,13 +37,15 @@ export function routeRows(lab: Lab, add: AddRows): Promise<void> {
   });
 }
 
-/** Does the same on a single machine, and measures the speed of a route. */
+/** Does the same on a single machine. */
 export function singleRouteRows(lab: Lab, add: AddRows): Promise<void> {
-  execFileSync(resolve(__dirname, '../../../scripts/setup'), ['wrk:wrk'], { stdio: 'inherit' });
   return withOutside(lab, async (outside) => {
-    const site = new Site(await Cluster.up(1, {}, lab), outside, { entries: [1], hosts: [1] });
+    const site = new Site(await Cluster.up(1, chosenSystem(), lab), outside, {
+      entries: [1],
+      hosts: [1],
+      shopLines,
+    });
     await measureChanges(site, 'route on one machine', add, {});
-    add(...(await throughputRows(site)));
   });
 }
 

@@ -6,6 +6,7 @@ import { Outside } from '@muster/lab/fixtures/outside';
 import type { Lab } from '@muster/lab/lab';
 import { repository } from '@muster/lab/packages';
 import { say, step } from '../progress.ts';
+import { chosenSystem } from '../shape.ts';
 import { seconds } from '../row.ts';
 import type { AddRows, Row } from '../row.ts';
 import { SiteClient } from './site-client.ts';
@@ -33,7 +34,7 @@ export async function blueGreenRows(lab: Lab, add: AddRows, machines: number): P
     add({ what, floor: null, ratio: null, ...(await work()) });
   };
   try {
-    const site = new SiteProject(await Cluster.up(machines, {}, lab), outside);
+    const site = new SiteProject(await Cluster.up(machines, chosenSystem(), lab), outside);
     await site.startProxies();
     await measurePages({ site, outside, measure });
     const client = new SiteClient(outside, 'requests');

@@ -40,6 +40,7 @@ Restart=always
 Files=../dist:/opt/site
 Ports=auto
 Route=http://${siteHost}
+RouteReuse=yes
 Check=/up
 CheckStartSec=10s
 ${lines}
