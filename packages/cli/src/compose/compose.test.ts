@@ -180,7 +180,7 @@ test.each([
 test('a route replaces the port, and only a service without data gets blue-green updates', () => {
   const routed = ['ports: [3000:80]', 'x-muster: { Route: a.test }'];
   const plain = read(web(...routed));
-  expect(plain.web).toMatch(/PublishPort=\$\{PORT\}:80.*Strategy=blue-green/s);
+  expect(plain.web).toMatch(/PublishPort=\$\{PORT\}:80.*RouteReuse=yes.*Strategy=blue-green/s);
   expect(plain.web + plain.target).not.toMatch(/3000|Sticky/);
   const withData = read(web(...routed, 'volumes: [/data]'));
   expect(withData.web).not.toContain('Strategy');

@@ -116,6 +116,7 @@ export function addPorts(unit: UnitBuilder): void {
   }
   const route = unit.get('x-muster', 'Route');
   if (!route || routed === undefined) return;
+  unit.addDefault(route, 'RouteReuse', 'yes');
   const obstacles = {
     data: localDataMounts(unit, '').length > 0 || isTrue(unit.get('x-muster', 'Sticky')),
     'another port': others.length > 0,
