@@ -152,3 +152,26 @@ test('an instance that a second apply adds during the check is rolled back too',
   traffic.rate = 20;
   expect(await programsLater()).toEqual(['v1', 'v1', 'v1']);
 });
+
+describe.each(['', blueGreen])('a second apply during the check %s', (more) => {
+  test.each([
+    ['another bad version', 'worse', ''],
+    ['a change without a restart', 'bad', 'RouteTimeoutSec=4min'],
+  ])('does not let the errors pass with %s', async (_, program, line) => {
+    await start(1, 1, more);
+    traffic.errorShare = (file) => (programIn(file) === 'v1' ? 0 : 0.2);
+    traffic.rate = 5;
+    await cluster.begin(web(1, 'bad', more));
+    await cluster.clock.advance(15_000);
+    const rollout = await cluster.apply(web(1, program, `${more}\n${line}`));
+    expect(rollout).toMatchObject({ state: 'stuck', why: expect.stringContaining('were 5xx') });
+    expect(await programsLater()).toEqual(['v1']);
+  });
+});
+
+test('an undo is not checked, so that an outage cannot take it back', async () => {
+  await start(1, 1);
+  await cluster.apply(web(1, 'v2'));
+  traffic.errorShare = (file) => Number(programIn(file) === 'v1');
+  expect(await cluster.apply({ undo: 0 })).toMatchObject({ state: 'done' });
+});

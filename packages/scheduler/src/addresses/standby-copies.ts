@@ -16,7 +16,12 @@ import {
   surgeVersionOf,
 } from '../rolling-updates/blue-green.ts';
 import { instancesOf, removalOf, workloadOf } from '../model/workload.ts';
-import { holderOf, isRunning, reportedState } from '../hosts/unit-status.ts';
+import {
+  hasReachedDesiredState,
+  holderOf,
+  isRunning,
+  reportedState,
+} from '../hosts/unit-status.ts';
 import { addressOf } from '../model/copy-address.ts';
 import type { CopyAddressFields } from '../model/copy-address.ts';
 import type { Model } from '../model/model.ts';
@@ -105,6 +110,13 @@ function intendedVersions(
   if (stages.has('switched') || stages.has('restarting')) return [target];
   const isUpdating = stages.has('starting') || units.some(({ name }) => model.pending.has(name));
   const hasFailed = units.some((unit) => blockingFailure(snapshot, unit) !== null);
+  const holders = units.flatMap(({ name }) => holderOf(snapshot, name) ?? []);
+  // An earlier update's surge copies have not passed `RouteErrorLimit=` either.
+  if (units.some((unit) => blockingFailure(snapshot, unit)?.code === 'errors')) {
+    const isBack = (copy: Assignment): boolean =>
+      copy.hash !== target && hasReachedDesiredState(model, copy.unit, copy.machine);
+    if (holders.length > 0 && holders.every(isBack)) return commonestVersion(model, holders);
+  }
   // The surge copies of an earlier update keep the requests, and get them back after a failure.
   const surges = units
     .filter(({ name }) => isSurgeCopyServing(snapshot, name, { orOnStandby: hasFailed }))
@@ -113,7 +125,6 @@ function intendedVersions(
     .flatMap(({ name }) => surgeVersionOf(snapshot, name) ?? [])
     .filter((version) => !hasFailed || version !== target);
   if (isUpdating && surges.length > 0) return surges.slice(0, 1);
-  const holders = units.flatMap(({ name }) => holderOf(snapshot, name) ?? []);
   const copies = holders.filter(({ hash }) => hash !== target || !stages.has('starting'));
   // An instance that has missed an update, or was rolled back, does not bring its version back.
   const active = copies.filter((copy) => !isOnStandby(snapshot, copy));

@@ -34,10 +34,19 @@ export interface ComparedCopies {
   readonly baseline: readonly Copy[];
 }
 
-/** Whether the unit is about to be restarted with a file that has `RouteErrorLimit=`. */
-export function needsErrorCheck(model: Model, { name }: Unit): boolean {
+/** Whether a file with `RouteErrorLimit=` brings a new version, or keeps one that has not passed. */
+export function needsErrorCheck(
+  model: Model,
+  { name, hash, project }: Unit,
+  stored: RollingUpdateFields | null,
+): boolean {
   const next = model.pending.get(name);
   if (next?.requirements.errorLimitPercent === undefined) return false;
+  const revision =
+    project && model.snapshot.projectRevisions.get(project.name)?.get(project.revision);
+  const isUndo = revision?.restores !== undefined && revision.units.get(name)?.hash === hash;
+  if (isUndo || stored?.lastHealthy.get(name) === hash) return false;
+  if (stored?.requests.some(({ errorCheck }) => errorCheck?.result === 'pending')) return true;
   return holderAssignmentsOf(model.snapshot, name).some((copy) =>
     turnRestartsCopy(model, next, copy),
   );
@@ -62,15 +71,22 @@ export function pendingErrorChecks(model: Model, name: string, record: RollingUp
     );
     return units.length === 0
       ? []
-      : { id, key: `${name} ${id}`, ...copiesByVersion(model, name, units) };
+      : { id, key: `${name} ${id}`, ...copiesByVersion(model, name, units, record) };
   });
 }
 
-function copiesByVersion(model: Model, name: string, units: readonly Unit[]) {
+function copiesByVersion(
+  model: Model,
+  name: string,
+  units: readonly Unit[],
+  { lastHealthy }: RollingUpdateFields,
+) {
   const { assignments, addresses, files } = model.snapshot;
   const tested: (Copy & { readonly instance: Unit })[] = [];
   const baseline: Copy[] = [];
   const hashes = new Set(units.map(({ hash }) => hash));
+  // A version that an earlier request has brought may be just as bad, and is no baseline.
+  const healthy = new Set(lastHealthy.values());
   for (const own of instancesOf(model, name)) {
     const instance = units.find((each) => each.name === own);
     const copies = [own, surgeNameOf(own)].flatMap((unit) => [
@@ -82,8 +98,8 @@ function copiesByVersion(model: Model, name: string, units: readonly Unit[]) {
       const isStandby = addresses.get(unit)?.get(machine)?.isStandby === true;
       // Until a restarted copy is up, its counts are those of the old version.
       const isNew = hashes.has(version ?? '') && hasReachedDesiredState(model, unit, machine);
-      if (!isNew) baseline.push({ unit, machine });
-      else if (instance && !isStandby) tested.push({ unit, machine, instance });
+      if (!isNew && healthy.has(version ?? '')) baseline.push({ unit, machine });
+      if (isNew && instance && !isStandby) tested.push({ unit, machine, instance });
     }
   }
   return { tested, baseline };

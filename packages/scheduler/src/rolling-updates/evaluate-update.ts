@@ -165,11 +165,9 @@ function requestsOf(
   }
   const requests = [...added].map(([id, isRestart]): RollingRequestGroup => {
     if (isRestart) return { id, isRestart };
-    const isChecked = units
-      .filter(
-        ({ name, hash, rolling }) => rolling?.id === id && stored?.lastHealthy.get(name) !== hash,
-      )
-      .some((unit) => needsErrorCheck(model, unit));
+    const isChecked = units.some(
+      (unit) => unit.rolling?.id === id && needsErrorCheck(model, unit, stored),
+    );
     return isChecked ? { id, errorCheck: { result: 'pending' } } : { id };
   });
   return [...known, ...requests];
