@@ -35,7 +35,7 @@ export const idOf = (machine: number): string =>
 export class MadeUpCluster {
   readonly api: ApiFixture;
   readonly endpoint: string;
-  /** What each proxy reports for a project, or for all of them. */
+  /** The traffic that each proxy reports for a project, or for all of them. */
   traffic: (RouteTraffic & { readonly project?: string })[] = [];
   readonly #journals: Journals;
   readonly #apiUrl: string;

@@ -15,7 +15,7 @@ export interface ImageBuild {
   readonly flags: readonly string[];
 }
 
-/** What becomes of `build`: `lint` only checks it, and `sync` refuses it. */
+/** The treatment of `build`: `lint` only checks it, and `sync` refuses it. */
 export type BuildMode = 'build' | 'check' | 'refuse';
 
 /** Translates `image`, `pull_policy` and `build`. @returns the service's own build */

@@ -20,7 +20,7 @@ export interface HostFacts {
   readonly missing: readonly string[];
   readonly isMusterdActive: boolean;
   readonly isUpgrading: boolean;
-  /** Those of the proxy's ports on which another program listens. */
+  /** The ports of the proxy on which another program listens. */
   readonly takenPorts: readonly number[];
   /** The step that an earlier setup has begun here, and has not finished. */
   readonly pending:

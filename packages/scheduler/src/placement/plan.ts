@@ -52,7 +52,7 @@ export interface PlanOptions {
   readonly observedConditions?: RescheduleObservations;
   /** `Plan.arrivals` of the previous plan. Absent for a new leader. */
   readonly arrivals?: UpSinceTimes;
-  /** What this leader has counted for `RouteErrorLimit=`, by `ComparedCopies.key`. */
+  /** This leader's counts for `RouteErrorLimit=`, by `ComparedCopies.key`. */
   readonly errorCounts?: ReadonlyMap<string, ErrorComparison>;
 }
 
