@@ -58,7 +58,7 @@ export async function defineProgram(
   if (only === null || hasVerbs || argv.some((word) => /^(?:-\w*h|--h)/.test(word))) {
     const { addHelp, addProgramHelp, otherVerbsHeading } = await import('./help/help.ts');
     helpVerb.helpGroup(otherVerbsHeading);
-    addHelp(program, context);
+    addHelp(program, programName);
     addProgramHelp(program, programName, argv.includes('--all') || argv.includes('-a'));
   }
   if (programName === 'fleetctl') {

@@ -126,12 +126,10 @@ function namesTarget(words: readonly string[]): boolean {
  */
 export function optionsByFlag(command: Command): Map<string, Option> {
   const found = new Map<string, Option>();
-  for (const each of [command, ...command.commands]) {
-    const own = each === command ? each.options : [...optionsByFlag(each).values()];
-    for (const option of own) {
-      if (option.long !== undefined) found.set(option.long, option);
-      if (option.short !== undefined) found.set(option.short, option);
-    }
+  const ofVerbs = command.commands.flatMap((verb) => [...optionsByFlag(verb).values()]);
+  for (const option of [...command.options, ...ofVerbs]) {
+    if (option.long !== undefined) found.set(option.long, option);
+    if (option.short !== undefined) found.set(option.short, option);
   }
   return found;
 }
@@ -148,7 +146,7 @@ function normalizeOption(
   const isOldLong = programName === 'fleetctl' && name.length > 2 && options.has(`-${name}`);
   const flag = isOldLong ? `-${name}` : name;
   const option = options.get(flag);
-  if (option === undefined) return normalizeShortOption(word, options);
+  if (option === undefined) return { normalized: [word], takesNext: lacksValue(word, options) };
   if (equals === -1) {
     // An optional value is made explicit, or commander would consume the next word as the value.
     const preset =
@@ -164,20 +162,17 @@ function normalizeOption(
 }
 
 /**
- * Handles joined short options, such as `-n10` or `-fn 10`. Only the last letter can take the next
- * word as its value.
+ * Checks if joined short options take the next word as a value, as in `-fn 10` but not `-n10`. Only
+ * the last letter can do so.
  */
-function normalizeShortOption(
-  word: string,
-  options: ReadonlyMap<string, Option>,
-): { normalized: string[]; takesNext: boolean } {
+function lacksValue(word: string, options: ReadonlyMap<string, Option>): boolean {
   const letters = word.startsWith('--') ? [] : Array.from(word.slice(1));
   for (const [i, letter] of letters.entries()) {
     const option = options.get(`-${letter}`);
     if (option === undefined) break;
-    if (option.required) return { normalized: [word], takesNext: i === letters.length - 1 };
+    if (option.required) return i === letters.length - 1;
   }
-  return { normalized: [word], takesNext: false };
+  return false;
 }
 
 /**

@@ -185,8 +185,7 @@ function fishCompletions(
   { list, files }: Completions,
   { before, typed }: CompletionPosition,
 ): string[] {
-  const found = filesLike(typed, files);
-  const all = [...list, ...found.map((value) => ({ value, about: '' }))];
+  const all = [...list, ...fixedCandidates(filesLike(typed, files)).list];
   return all.map((each) => lineOf(before, each));
 }
 

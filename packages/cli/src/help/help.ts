@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { manualPage } from '@muster/core';
 import type { ProgramName } from '../args/program-name.ts';
-import type { CommandContext } from '../connection/context.ts';
 import { authVerbsHelp, namesAndSecretsHelp } from './access-help.ts';
 import { machineHelp, setupHelp } from './machine-help.ts';
 import { overviewHelp } from './overview.ts';
@@ -102,10 +101,7 @@ export function addProgramHelp(program: Command, programName: ProgramName, isAll
 }
 
 /** Adds groups, details and examples to the help of all verbs below `command`. */
-export function addHelp(
-  command: Command,
-  { programName }: Pick<CommandContext, 'programName'>,
-): void {
+export function addHelp(command: Command, programName: ProgramName): void {
   for (const verb of command.commands) {
     const path = verbPath(verb);
     const help = verbHelp[path];
@@ -114,7 +110,7 @@ export function addHelp(
     const summary = verb.description();
     const details = help.details === undefined ? '' : ` ${help.details}`;
     verb.summary(summary).description(`${sentence(summary)}${details}`);
-    addHelp(verb, { programName });
+    addHelp(verb, programName);
     if (defaultSubcommands.has(path))
       command.addHelpText('after', () => `\nThe default command:\n${verb.helpInformation()}`);
     verb.addHelpText('after', () => exampleText(help, programName));

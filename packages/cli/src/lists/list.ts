@@ -100,16 +100,12 @@ export function tableLines<T>(
   const chosen = chooseColumns(columns, options, programName);
   const cells = chosen.flatMap((name) => columns.cells[name] ?? []);
   const rows = items.map((item) => cells.map((cell) => cell(item)));
-  const header = options.legend
-    ? chosen.map((name) => name.toUpperCase().replaceAll('-', ' '))
-    : null;
+  const titles = chosen.map((name) => name.toUpperCase().replaceAll('-', ' '));
+  const header = options.legend ? [titles] : [];
+  const all = [...header, ...rows];
   const lines =
     programName === 'fleetctl'
-      ? formatTabTable([
-          ...(header === null ? [] : [header]),
-          ...rows.map((row) => row.map(cellText)),
-        ])
-      : formatTable(header, rows, terminal.hasColour);
-  const headerLines = header === null ? 0 : 1;
-  return { header: lines.slice(0, headerLines), rows: lines.slice(headerLines) };
+      ? formatTabTable(all.map((row) => row.map(cellText)))
+      : formatTable(null, all, terminal.hasColour);
+  return { header: lines.slice(0, header.length), rows: lines.slice(header.length) };
 }

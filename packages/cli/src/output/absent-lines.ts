@@ -8,10 +8,13 @@ const maxListedUnits = 10;
 export function brakeStatusLines(brake: BrakeBody, absent: readonly AbsentMachineBody[]): string[] {
   const since = brake.since === null ? '' : ` since ${new Date(brake.since).toISOString()}`;
   const reason = brake.reason === null ? '' : `, ${brake.reason}`;
-  const head = brake.isOn
-    ? `The brake is on${since}${reason}: units of absent machines stay where they are.`
-    : `The brake is off${since}${reason}.`;
-  return [head, ...absent.map((machine) => `  ${absentLine(machine)}`), ...releaseHint(brake)];
+  const machines = absent.map((machine) => `  ${absentLine(machine)}`);
+  if (!brake.isOn) return [`The brake is off${since}${reason}.`, ...machines];
+  return [
+    `The brake is on${since}${reason}: units of absent machines stay where they are.`,
+    ...machines,
+    '  It goes off when enough of them are back. If they are lost, "musterctl brake release" places their units elsewhere.',
+  ];
 }
 
 /** The part of `musterctl status` about absent machines, and whether failover is stopped. */
@@ -23,13 +26,6 @@ export function absentMachineLines(
   if (brake.isOn) return [`  ${head}`, ...rest.map((line) => `  ${line}`)];
   if (absent.length === 0) return [];
   return ['  Machines that are absent:', ...rest.map((line) => `  ${line}`)];
-}
-
-function releaseHint({ isOn }: BrakeBody): string[] {
-  if (!isOn) return [];
-  return [
-    '  It goes off when enough of them are back. If they are lost, "musterctl brake release" places their units elsewhere.',
-  ];
 }
 
 function absentLine({ id, units, isHeldBack, loss }: AbsentMachineBody): string {

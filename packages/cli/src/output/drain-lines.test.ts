@@ -6,7 +6,7 @@ test('a dry run says when a finished job will run again', () => {
     { ...job, unit: 'a.service', type: 'goes', to: 'm2', reason: null },
     { ...job, unit: 'b.service', type: 'stays', to: null, reason: 'it has finished its work' },
   ] as const;
-  expect(drainPlanLines({ units }, (id) => id, false).slice(1)).toEqual([
+  expect(drainPlanLines({ units }, (id) => id).slice(1)).toEqual([
     expect.stringMatching(/m2 +goes +the job will run again there, unless it gets Once=yes$/),
     expect.stringMatching(/stays +it has finished its work; the job will run again after a reboot/),
   ]);

@@ -6,7 +6,6 @@ import { formatTable } from './table.ts';
 export function drainPlanLines(
   { units }: Pick<DrainProgressBody, 'units'>,
   nameOf: (id: string) => string,
-  hasColour: boolean,
 ): string[] {
   if (units.length === 0) return ['It has no units.'];
   const order = ['moves', 'goes', 'waits', 'held', 'failed', 'stays'];
@@ -16,7 +15,7 @@ export function drainPlanLines(
       const note = [reason, runsAgain === true ? repetition(to) : null].filter(Boolean).join('; ');
       return [unit, to === null ? '-' : nameOf(to), how ?? type, withMachineLabels(note, nameOf)];
     });
-  return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, hasColour);
+  return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, false);
 }
 
 /** Returns a line with the blocker of a drain or reboot, or no line if it can begin. */

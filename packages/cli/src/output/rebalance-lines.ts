@@ -6,10 +6,7 @@ type Move = RebalancePlanBody['moves'][number];
 type MachineOf = (id: string) => string;
 
 /** Formats moves as a table. */
-export function moveTableLines(
-  moves: readonly Move[],
-  { machineOf, hasColour }: { readonly machineOf: MachineOf; readonly hasColour: boolean },
-): string[] {
+export function moveTableLines(moves: readonly Move[], machineOf: MachineOf): string[] {
   const rows = moves.map((move) => [
     unitsInWords(move),
     machineOf(move.from),
@@ -17,7 +14,7 @@ export function moveTableLines(
     move.order,
     move.gain ?? move.reason,
   ]);
-  return formatTable(['UNIT', 'FROM', 'TO', 'ORDER', 'REASON'], rows, hasColour);
+  return formatTable(['UNIT', 'FROM', 'TO', 'ORDER', 'REASON'], rows, false);
 }
 
 export function moveStartedLine(move: Move, machineOf: MachineOf): string {

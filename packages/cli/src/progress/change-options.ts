@@ -27,10 +27,7 @@ export async function createUnitReporter(
   { terminal, programName }: Pick<CommandContext, 'terminal' | 'programName'>,
   { output, replace = false }: UnitReportOptions,
 ): Promise<UnitReporter> {
-  const text =
-    programName === 'fleetctl'
-      ? fleetctlReporter(terminal, replace)
-      : textReporter(terminal, replace);
+  const text = (programName === 'fleetctl' ? fleetctlReporter : textReporter)(terminal, replace);
   if (output === 'text') return text;
   if (output === 'name') return unitNameReporter(terminal, text);
   return structuredReporter(await jsonOrYamlItemPrinter(terminal, output));

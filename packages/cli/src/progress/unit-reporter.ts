@@ -94,9 +94,7 @@ function doneText(
   const suffix = note === null ? '' : ` (${note})`;
   if (first === undefined) return `Unit ${unit} ${until}${suffix}`;
   const where =
-    others.length > 0
-      ? `${machines.length} machines`
-      : machineLabel(first.id, first.address, false);
+    others.length > 0 ? `${machines.length} machines` : machineLabel(first.id, first.address);
   return `Unit ${unit} ${until} on ${where}${suffix}`;
 }
 

@@ -1,4 +1,4 @@
-import { tryParseUnitFile, templateOf } from '@muster/core';
+import { getOrCreate, tryParseUnitFile, templateOf } from '@muster/core';
 import { xFilesSectionName, mayHaveBundles, readBundleLine } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { ProjectApplyRequest } from '@muster/protocol';
@@ -20,10 +20,7 @@ export async function withFileChanges(
   const pairsOf = ({ unit, action, options }: UnitChangeWithPath): BundleDigestPair[] => {
     if (action !== 'create') return changedBundlePairs(options);
     const text = texts.get(unit) ?? texts.get(templateOf(unit) ?? '') ?? '';
-    if (!mayHaveBundles(text)) return [];
-    const pairs = ofText.get(text) ?? pairsOfNew(text);
-    ofText.set(text, pairs);
-    return pairs;
+    return mayHaveBundles(text) ? getOrCreate(ofText, text, () => pairsOfNew(text)) : [];
   };
   const changes = plan.changes.map((change): UnitChangeWithPath => {
     const bundles = pairsOf(change);
@@ -63,11 +60,7 @@ function pairsOfNew(text: string): BundleDigestPair[] {
   );
 }
 
-interface OptionValues {
-  readonly section: string;
-  readonly before: readonly string[];
-  readonly after: readonly string[];
-}
+type OptionValues = Pick<UnitChangeWithPath['options'][number], 'section' | 'before' | 'after'>;
 
 /** Extracts the old and new bundle of each destination from the changed options of a unit. */
 export function changedBundlePairs(options: readonly OptionValues[]): BundleDigestPair[] {

@@ -90,33 +90,25 @@ function tableOf(
 /** Returns notes on the cordons, rollouts and rolling updates that resume after the hold. */
 export function resumingWorkNotes(body: RestoreStatusBody): string[] {
   const { cordoned, rollouts, rolling = [], undone = [] } = body;
-  return [
-    ...(isRestoreOnHold(body) && body.copies.some(startsAfterAcceptance)
-      ? ['To keep a unit from starting, stop it first: musterctl stop UNIT']
-      : []),
-    ...(cordoned.length === 0
-      ? []
-      : [`As in the backup, ${machineList(body, cordoned)} will get no new units.`]),
-    ...(rollouts.length === 0
-      ? []
-      : [
-          `The rollout of ${listOf(rollouts)} goes on as in the backup.`,
-          'To take it back first: musterctl rollout undo --prune PROJECT',
-          'If the project has no earlier revision: musterctl destroy --project PROJECT',
-        ]),
-    ...(undone.length === 0
-      ? []
-      : [`The rollout of ${listOf(undone)} is taken back: that was asked for during the hold.`]),
-    ...(rolling.length === 0
-      ? []
-      : [`A rolling change goes on, and restarts ${shortNameList(rolling)}.`]),
-  ];
-}
-
-/** Says that the units of missing machines will start elsewhere. Null if none is missing. */
-export function missingMachinesMessage(body: RestoreStatusBody): string | null {
-  if (body.missing.length === 0) return null;
-  return `The units of ${machineList(body, body.missing)} will start elsewhere.`;
+  const notes: string[] = [];
+  if (isRestoreOnHold(body) && body.copies.some(startsAfterAcceptance))
+    notes.push('To keep a unit from starting, stop it first: musterctl stop UNIT');
+  if (cordoned.length > 0)
+    notes.push(`As in the backup, ${machineList(body, cordoned)} will get no new units.`);
+  if (rollouts.length > 0) {
+    notes.push(
+      `The rollout of ${listOf(rollouts)} goes on as in the backup.`,
+      'To take it back first: musterctl rollout undo --prune PROJECT',
+      'If the project has no earlier revision: musterctl destroy --project PROJECT',
+    );
+  }
+  if (undone.length > 0)
+    notes.push(
+      `The rollout of ${listOf(undone)} is taken back: that was asked for during the hold.`,
+    );
+  if (rolling.length > 0)
+    notes.push(`A rolling change goes on, and restarts ${shortNameList(rolling)}.`);
+  return notes;
 }
 
 /** Names the machines that have not joined since `--new-keys`. */

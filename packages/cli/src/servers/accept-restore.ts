@@ -5,6 +5,7 @@ import type { RestoreStatusBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
+import { shellQuote } from '../connection/ssh-arguments.ts';
 import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import type { OutputOptions } from '../output/print-data.ts';
@@ -19,7 +20,7 @@ import {
 import {
   restorePreviewTable,
   keptCopiesTable,
-  missingMachinesMessage,
+  machineList,
   oldKeysNotes,
   resumingWorkNotes,
   staysKeptAfterHold,
@@ -159,12 +160,12 @@ function showEffects(
   const all = isRestoreOnHold(body) ? body.copies : released;
   const marked = all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy));
   const table = restorePreviewTable(body, marked);
-  const missing = missingMachinesMessage(body);
+  const { missing } = body;
   say(...table, ...resumingWorkNotes(body), ...stickyDataLines(body), ...forgottenJobLines(body));
   say(...keptCredentialLines(body), ...revocationLines(body));
   const isUnderWay =
     body.rollouts.length > 0 || body.rolling !== undefined || body.undone !== undefined;
-  if (missing !== null) say(missing);
+  if (missing.length > 0) say(`The units of ${machineList(body, missing)} will start elsewhere.`);
   else if (table.length === 0 && !isUnderWay) say('No unit will be started or stopped.');
 }
 
@@ -211,13 +212,9 @@ async function saveFiles(
   if (saved.length > 0) {
     const when = isRestoreOnHold(body) ? 'After "musterctl accept", these' : 'These';
     say(`${when} commands give the saved units back to the cluster, with their processes:`);
-    for (const { verb, path } of saved) say(`  musterctl ${verb} ${forShell(path)}`);
+    for (const { verb, path } of saved) say(`  musterctl ${verb} ${shellQuote(path)}`);
   }
   for (const problem of problems) terminal.printError(problem);
   if (problems.length > 0) throw new CommandFailedError('not all files were saved');
   return saved;
-}
-
-function forShell(word: string): string {
-  return /^[\w@./:-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`;
 }

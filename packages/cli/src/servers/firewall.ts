@@ -40,11 +40,8 @@ export async function setFirewall(
   const { isOn } = firewall;
   const late = () => firewall.machines.filter(({ hasFirewall }) => hasFirewall !== (isOn ?? false));
   for (const began = performance.now(); late().length > 0 && performance.now() - began < waitMs;) {
-    terminal.progress(
-      `Waiting for ${late()
-        .map(({ hostname }) => hostname)
-        .join(', ')}`,
-    );
+    const hostnames = late().map(({ hostname }) => hostname);
+    terminal.progress(`Waiting for ${hostnames.join(', ')}`);
     await sleep(200);
     firewall = await client.firewall();
   }

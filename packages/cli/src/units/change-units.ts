@@ -65,7 +65,7 @@ export async function stopUnloadOrRestart(
   await plan.approve?.(chosen.requests);
   const written = await writeAccepted(client, reporter, chosen.requests);
   const { revision, isHeld: isSchedulingPaused } = written;
-  const results = written.results.map((each) => {
+  const results = written.units.map((each) => {
     const hasRequestedState = each.result === 'updated' && chosen.inRequestedState.has(each.name);
     return hasRequestedState ? { ...each, result: 'unchanged' as const } : each;
   });
@@ -190,17 +190,12 @@ async function writeAccepted(
   client: ApiClient,
   reporter: UnitReporter,
   requests: readonly UnitWriteRequest[],
-): Promise<{
-  results: readonly UnitWriteResultBody[];
-  revision: number;
-  problems: number;
-  isHeld?: true;
-}> {
+): Promise<Awaited<ReturnType<ApiClient['writeUnits']>> & { readonly problems: number }> {
   let remaining = requests;
   while (remaining.length > 0) {
     try {
-      const { units, ...rest } = await client.writeUnits(remaining);
-      return { ...rest, results: units, problems: requests.length - remaining.length };
+      const written = await client.writeUnits(remaining);
+      return { ...written, problems: requests.length - remaining.length };
     } catch (error) {
       if (!(error instanceof ApiError) || error.units.length === 0) throw error;
       const refused = new Map(error.units.map(({ name, message }) => [name, message]));
@@ -210,5 +205,5 @@ async function writeAccepted(
       remaining = accepted;
     }
   }
-  return { results: [], revision: 0, problems: requests.length };
+  return { units: [], revision: 0, problems: requests.length };
 }

@@ -1,4 +1,5 @@
 import {
+  getOrCreate,
   matchesMachineOf,
   lastOption,
   mayBeQuadlet,
@@ -36,9 +37,7 @@ export function podmanNetworkWarnings(texts: ReadonlyMap<string, string>): Map<s
       if (parseMachineOf(peer).type === 'glob') globs.set(peer, unit);
     }
     for (const network of machineLocalNetworks(file)) {
-      const units = members.get(network) ?? [];
-      units.push(unit);
-      members.set(network, units);
+      getOrCreate(members, network, () => []).push(unit);
     }
   }
   for (const [glob, unit] of globs) {
@@ -54,7 +53,7 @@ export function podmanNetworkWarnings(texts: ReadonlyMap<string, string>): Map<s
       if (warned.has(together.of(unit))) continue;
       warned.add(together.of(unit));
       const warning = `Network=${network} ends at the machine, and ${first} may run on another one: add MachineOf=${peer} to [X-Fleet], or use a published port`;
-      warnings.set(unit, [...(warnings.get(unit) ?? []), warning]);
+      getOrCreate(warnings, unit, () => []).push(warning);
     }
   }
   return warnings;

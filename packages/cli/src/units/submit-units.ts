@@ -124,7 +124,7 @@ export async function sendUnits<
   const found = readSources(context, await replacePatterns(client, args));
   if (rolling && !replace) throw new UsageError('--rolling has an effect with --replace only');
   if (replace) refuseWithoutContent(found);
-  if (replace && desiredState === 'loaded') await refuseLaunched(context, client, found);
+  if (replace && desiredState === 'loaded') await refuseLaunched(context, found);
   const sources =
     context.programName === 'musterctl'
       ? addTemplatesOfInstances(found)
@@ -272,13 +272,12 @@ function refuseWithoutContent(sources: readonly UnitArgumentSource[]): void {
 
 /** Refuses `load --replace` for a launched unit, because it would also stop the unit. */
 async function refuseLaunched(
-  { terminal }: CommandContext,
-  client: ApiClient,
+  { terminal, connect }: CommandContext,
   sources: readonly UnitArgumentSource[],
 ): Promise<void> {
   const names = sources.filter(({ isStoredOnly }) => !isStoredOnly).map(({ name }) => name);
   const requested = new Set(names);
-  const launched = (await fetchUnitsForArguments(client, names)).filter(
+  const launched = (await fetchUnitsForArguments(connect(), names)).filter(
     ({ name, desiredState }) => requested.has(name) && desiredState === 'launched',
   );
   if (launched.length === 0) return;
@@ -335,14 +334,23 @@ async function sendOrExplain<T>(
     return await send(batch.requests);
   } catch (error) {
     if (!(error instanceof ApiError) || error.units.length === 0) throw error;
-    const states = new Set(batch.requests.map(({ desiredState }) => desiredState));
-    const isLoad = states.has('loaded') && !states.has('launched');
-    const verb = isLoad ? 'load' : 'start';
-    const { lines, kept } = describeRefusal(error.units, batch.sources, { programName, verb });
-    for (const line of lines) terminal.printError(line);
-    if (kept === null) {
+    const byName = new Map(batch.sources.map((source) => [source.name, source]));
+    // If a local file differs from the stored one, fleetctl only warns, and uses the stored one.
+    const fatal = error.units.filter(
+      ({ code }) => programName !== 'fleetctl' || code !== 'other-content',
+    );
+    if (fatal.length > 0) {
+      const states = new Set(batch.requests.map(({ desiredState }) => desiredState));
+      const verb = states.has('loaded') && !states.has('launched') ? 'load' : 'start';
+      const lines = fatal.map((each) =>
+        refusalText(each, byName.get(each.name), programName, verb),
+      );
+      // Deduplicate, because each instance reports the errors of its template.
+      for (const line of new Set(lines)) terminal.printError(line);
       throw alreadyReportedError(programName, 'nothing was stored', { cause: error });
     }
+    for (const { name } of error.units) terminal.printError(differenceText(name, byName.get(name)));
+    const kept = new Set(error.units.map(({ name }) => name));
     const requests = batch.requests.map(({ file, ...request }) =>
       file === undefined || kept.has(request.name) ? request : { file, ...request },
     );
@@ -352,42 +360,19 @@ async function sendOrExplain<T>(
 
 type Problem = ApiError['units'][number];
 
-/** The messages about units that the API refused, and whether the other units can still be sent. */
-interface SubmitRefusal {
-  readonly lines: readonly string[];
-  /** The units to resend without their file, keeping the stored one. Null means do not retry. */
-  readonly kept: ReadonlySet<string> | null;
-}
-
-/** @param sources - the units of the refused request */
-function describeRefusal(
-  problems: readonly Problem[],
-  sources: readonly UnitArgumentSource[],
-  { programName, verb }: { readonly programName: ProgramName; readonly verb: 'load' | 'start' },
-): SubmitRefusal {
-  const byName = new Map(sources.map((source) => [source.name, source]));
-  const others = problems.filter(({ code }) => code !== 'other-content');
-  // If a local file differs from the stored one, fleetctl only warns, and uses the stored one.
-  if (programName === 'fleetctl' && others.length === 0) {
-    return {
-      lines: problems.map((problem) => differenceText(problem, byName.get(problem.name))),
-      kept: new Set(problems.map(({ name }) => name)),
-    };
-  }
-  const text = programName === 'fleetctl' ? fleetText : problemText;
-  const reported = programName === 'fleetctl' ? others : problems;
-  const lines = reported.map((problem) => {
-    const source = byName.get(problem.name);
-    const description = text(problem, source);
-    if (problem.code !== 'template') return description;
-    const hint = instanceNeededHint(`${programName} ${verb}`, source?.path ?? problem.name);
-    if (programName === 'fleetctl') return `${description}: ${hint}`;
-    return verb === 'load'
-      ? `${hint}; the template itself can be loaded when it has Global=true in [X-Fleet]`
-      : hint;
-  });
-  // Deduplicate, because each instance reports the errors of its template.
-  return { lines: [...new Set(lines)], kept: null };
+function refusalText(
+  problem: Problem,
+  source: UnitArgumentSource | undefined,
+  programName: ProgramName,
+  verb: 'load' | 'start',
+): string {
+  const description = (programName === 'fleetctl' ? fleetText : problemText)(problem, source);
+  if (problem.code !== 'template') return description;
+  const hint = instanceNeededHint(`${programName} ${verb}`, source?.path ?? problem.name);
+  if (programName === 'fleetctl') return `${description}: ${hint}`;
+  return verb === 'load'
+    ? `${hint}; the template itself can be loaded when it has Global=true in [X-Fleet]`
+    : hint;
 }
 
 function problemText(problem: Problem, source: UnitArgumentSource | undefined): string {
@@ -416,7 +401,7 @@ function isAboutFile({ code }: Problem): boolean {
   return code === 'unit-file' || code === 'unit-file-syntax';
 }
 
-function differenceText({ name }: Problem, source: UnitArgumentSource | undefined): string {
+function differenceText(name: string, source: UnitArgumentSource | undefined): string {
   const what = source?.template === null ? 'unit file' : 'template unit file';
   return `WARNING: Unit ${name} in registry differs from local ${what} ${source?.path ?? name}. Add --replace to override.`;
 }

@@ -108,10 +108,7 @@ export function addTemplatesOfInstances(
     sources.flatMap((source) => {
       const { template } = source;
       if (template === null || template.path === null) return [source];
-      return [
-        { name: template.name, path: template.path, template: null, isStoredOnly: true },
-        source,
-      ];
+      return [{ ...template, template: null, isStoredOnly: true }, source];
     }),
   );
 }

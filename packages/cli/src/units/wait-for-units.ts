@@ -79,10 +79,7 @@ export async function waitForUnits(
 }
 
 /** Adds a note if the unit was not started because it has already run to its end. */
-function withNote<T extends Extract<WaitProgressLine, { type: 'done' }>>(
-  line: T,
-  plan: UnitWaitPlan,
-): T {
+function withNote(line: WaitProgressLine & { type: 'done' }, plan: UnitWaitPlan): typeof line {
   if (!line.hasEnded || plan.unchanged?.has(line.unit) !== true) return line;
   const note = 'it has run already; restart runs it again';
   return { ...line, note: line.note === null ? note : `${line.note}; ${note}` };

@@ -28,7 +28,7 @@ test('a soak shows its packages, its end, when the others follow, and what it le
       { ...settings, stage: 'soaking', pending: ['a', 'b', 'c'], canary: { ...canary, ...times } },
     ],
   };
-  const lines = packageLines(body, { nameOf: (id) => id, now: hourMs, hasColour: false });
+  const lines = packageLines(body, { nameOf: (id) => id, now: hourMs });
   expect(lines.slice(1, 6)).toEqual([
     'Packages of the group default: install=all soak=2h, frozen 1h ago',
     'a soaks libc6 2 for another 2h.',

@@ -17,7 +17,6 @@ type Row = OsUpdatesBody['machines'][number];
 interface Display {
   readonly nameOf: (id: string) => string;
   readonly now: number;
-  readonly hasColour: boolean;
 }
 
 /** The part of `musterctl updates` about packages: each group's rollout, and what is pending. */
@@ -78,7 +77,7 @@ function roundSpan(ms: number): number {
   return Math.ceil(ms / unit) * unit;
 }
 
-function pendingTable(rows: readonly Row[], { nameOf, hasColour }: Display): string[] {
+function pendingTable(rows: readonly Row[], { nameOf }: Display): string[] {
   const changes = rows.flatMap(({ machine, packages }) => {
     const isDone = packages?.state === 'installed' || packages?.state === 'booted';
     return isDone ? [] : (packages?.changes.map((change) => ({ machine, ...change })) ?? []);
@@ -89,10 +88,8 @@ function pendingTable(rows: readonly Row[], { nameOf, hasColour }: Display): str
     .map(([, all]) => {
       const [{ name, from, to, isSecurity }] = all;
       const where = shortList(all.map(({ machine }) => nameOf(machine)));
-      return [name, from ?? '-', to, isSecurity ? 'yes' : 'no', where].map((cell) =>
-        escapeControls(cell),
-      );
+      return [name, from ?? '-', to, isSecurity ? 'yes' : 'no', where].map(escapeControls);
     });
   const header = ['PACKAGE', 'INSTALLED', 'NEW', 'SECURITY', 'PENDING ON'];
-  return lines.length === 0 ? [] : ['', ...formatTable(header, lines, hasColour)];
+  return lines.length === 0 ? [] : ['', ...formatTable(header, lines, false)];
 }

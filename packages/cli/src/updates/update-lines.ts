@@ -22,18 +22,8 @@ export function osUpdateStatusLines(
   const names = [...new Set([...groups.map(({ name }) => name), ...inUse])].sort();
   const groupRows = names.map((name) => {
     const group = groups.find((each) => each.name === name);
-    const own = machines.filter((each) => each.group === name);
-    const stopped = rollouts.find((each) => each.group === name && each.stage === 'stopped');
-    const stoppedAt = stopped?.canary?.machine;
-    return [
-      name,
-      String(group?.slots ?? '-'),
-      group?.windowState ?? '-',
-      groupState(group, own, absent.filter((each) => each.group === name).length, {
-        nameOf,
-        stoppedAt,
-      }),
-    ];
+    const state = groupState(body, name, group, nameOf);
+    return [name, String(group?.slots ?? '-'), group?.windowState ?? '-', state];
   });
   const ifSeveral = (cell: string): string[] => (names.length > 1 ? [cell] : []);
   const rows = machines.map((each) => [
@@ -61,7 +51,7 @@ export function osUpdateStatusLines(
     ...formatTable(['GROUP', 'SLOTS', 'WINDOW', 'STATE'], groupRows, hasColour),
     '',
     ...formatTable(header, [...rows, ...absentRows], hasColour),
-    ...packageLines(body, { nameOf, now, hasColour }),
+    ...packageLines(body, { nameOf, now }),
     ...outdatedUnitLines(body, nameOf),
   ];
 }
@@ -77,15 +67,11 @@ export function rebootStatusLines(body: OsUpdatesBody): string[] {
     );
 }
 
-export function updateGroupLines(
-  name: string,
-  group: Group | null,
-  body?: OsUpdatesBody,
-): string[] {
+export function updateGroupLines(name: string, group: Group | null, body: OsUpdatesBody): string[] {
   if (group === null)
     return [`Updates of the group ${name} are off: no machine of it is rebooted unasked.`];
   const { slots, zone, window, settleMs, paused, windowState } = group;
-  const rollout = body?.packageRollouts?.find((each) => each.group === name && each.install);
+  const rollout = body.packageRollouts?.find((each) => each.group === name && each.install);
   const settings = [
     `slots=${slots}`,
     ...(zone === null ? [] : [`zone=${zone}`]),
@@ -117,11 +103,16 @@ export function osUpdateReasonText(
 }
 
 function groupState(
+  body: OsUpdatesBody,
+  name: string,
   group: Group | undefined,
-  machines: readonly MachineOsUpdateRow[],
-  absent: number,
-  { nameOf, stoppedAt }: { nameOf: (id: string) => string; stoppedAt: string | undefined },
+  nameOf: (id: string) => string,
 ): TableCell {
+  const isOwn = (row: { readonly group: string | null }): boolean => row.group === name;
+  const machines = body.machines.filter(isOwn);
+  const absent = body.absent?.filter(isOwn).length ?? 0;
+  const stopped = body.packageRollouts?.find((each) => isOwn(each) && each.stage === 'stopped');
+  const stoppedAt = stopped?.canary?.machine;
   const current = machines.filter(({ state }) => state === 'updated').length;
   const count = `${current} of ${machines.length + absent} current${absent === 0 ? '' : `, ${absent} absent`}`;
   const unwell = stoppedAt ?? machines.find(({ problem }) => problem !== null)?.machine;

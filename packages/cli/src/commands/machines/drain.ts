@@ -52,7 +52,7 @@ async function drain(
     units.some(({ unit }) => sticky.some((pin) => pin.unit === unit)) ? [stickyHint] : [];
   if (dryRun) {
     const plan = await client.drainStatus(machine, { isForced: force });
-    const lines = () => [...planLines(plan, nameOf, terminal.hasColour), ...hintFor(plan)];
+    const lines = () => [...planLines(plan, nameOf), ...hintFor(plan)];
     await printResult(plan, lines);
     if (strict) throwIfLeftRunning(plan, nameOf);
     return;
@@ -71,10 +71,10 @@ async function drain(
 
 type NameOf = (id: string) => string;
 
-function planLines(plan: DrainProgressBody, nameOf: NameOf, hasColour: boolean): string[] {
+function planLines(plan: DrainProgressBody, nameOf: NameOf): string[] {
   const needsForce = plan.units.some(({ type }) => type === 'held');
   return [
-    ...drainPlanLines(plan, nameOf, hasColour),
+    ...drainPlanLines(plan, nameOf),
     ...(needsForce ? ['The drain would fail: only --force stops units that are held.'] : []),
     ...drainBlockerLines('drain', plan, nameOf),
   ];

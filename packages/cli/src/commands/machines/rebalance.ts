@@ -63,8 +63,7 @@ async function run(context: CommandContext, options: Options): Promise<void> {
     printLine('Nothing to move: every unit is where it would be placed now, or has to stay.');
     return printResult('nothing');
   }
-  const style = { machineOf, hasColour: terminal.hasColour };
-  for (const line of moveTableLines(moves, style)) printLine(line);
+  for (const line of moveTableLines(moves, machineOf)) printLine(line);
   const more = plan.moves.length - moves.length;
   if (more > 0) printLine(`${more} more would be moved without --max.`);
   if (options.dryRun === true) return printResult('planned');

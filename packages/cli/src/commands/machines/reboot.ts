@@ -77,7 +77,7 @@ async function showPlans(context: CommandContext, request: Request): Promise<voi
     });
     return [
       `${nameOf(plan.machine)}:`,
-      ...drainPlanLines({ ...plan, units }, nameOf, terminal.hasColour),
+      ...drainPlanLines({ ...plan, units }, nameOf),
       ...drainBlockerLines('reboot', plan, nameOf),
     ].join('\n');
   });

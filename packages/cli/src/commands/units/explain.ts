@@ -48,19 +48,15 @@ async function namesOf(
   args: readonly string[],
   problems: string[],
 ): Promise<ReadonlySet<string>> {
-  const names = new Set<string>();
   const words = args.flatMap(expandBraces);
   const units = words.some(isUnitGlob) ? await client.units() : [];
-  for (const word of words) {
-    if (!isUnitGlob(word)) {
-      names.add(unitNameOf(word));
-      continue;
-    }
+  const names = words.flatMap((word) => {
+    if (!isUnitGlob(word)) return unitNameOf(word);
     const matched = matchUnits(word, units);
-    for (const { name } of matched) names.add(name);
     if (matched.length === 0) problems.push(`no unit matches "${word}"`);
-  }
-  return names;
+    return matched.map(({ name }) => name);
+  });
+  return new Set(names);
 }
 
 async function print(

@@ -18,7 +18,7 @@ import { printLastHealthyVersionNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 type Options = ConfirmOptions & WaitOptions & { readonly withData?: boolean };
-type Request = Options & { readonly unit: string; readonly machine: string };
+type Request = Options & Pick<Parameters<typeof moveWithData>[1], 'name' | 'machine' | 'nameOf'>;
 
 export function defineMoveVerb(verb: Command, context: CommandContext): void {
   verb
@@ -29,23 +29,21 @@ export function defineMoveVerb(verb: Command, context: CommandContext): void {
     .option('--no-block', 'do not wait for the move')
     .addOption(yesOption())
     .addOption(textFormatOption())
-    .action((unit: string, machine: string, options: Options) =>
-      (options.withData === true ? moveAlongWithData : move)(context, {
-        ...options,
-        unit,
-        machine,
-      }),
-    );
+    .action(async (unit: string, target: string, options: Options) => {
+      const { withData = false, block } = options;
+      if (withData && !block)
+        throw new UsageError('--with-data copies the data itself: leave out --no-block');
+      const machine = await findMachine(context.connect(), target);
+      const nameOf = await hostnameResolver(context.connect());
+      const request = { ...options, name: unitNameOf(unit), machine, nameOf };
+      await (withData ? moveAlongWithData : move)(context, request);
+    });
 }
 
 async function moveAlongWithData(context: CommandContext, request: Request): Promise<void> {
-  const { connect, printResult, printText } = context;
-  if (!request.block)
-    throw new UsageError('--with-data copies the data itself: leave out --no-block');
-  const machine = await findMachine(connect(), request.machine);
-  const nameOf = await hostnameResolver(connect());
-  const name = unitNameOf(request.unit);
-  const moved = await moveWithData(context, { ...request, name, machine, nameOf });
+  const { printResult, printText } = context;
+  const { name, machine, nameOf } = request;
+  const moved = await moveWithData(context, request);
   const result =
     moved === null ? { result: 'there', units: [name] } : { result: 'moved', ...moved };
   const text = `${name} is on ${nameOf(machine)}${moved === null ? ' already' : ', with its data'}.`;
@@ -57,9 +55,7 @@ async function moveAlongWithData(context: CommandContext, request: Request): Pro
 async function move(context: CommandContext, request: Request): Promise<void> {
   const { connect, terminal } = context;
   const client = connect();
-  const machine = await findMachine(client, request.machine);
-  const nameOf = await hostnameResolver(client);
-  const name = unitNameOf(request.unit);
+  const { name, machine, nameOf } = request;
   const begun = await client.moveUnit(name, machine).catch(async (error: unknown) => {
     if (!(error instanceof ApiError) || error.code !== 'leaves-data') throw error;
     terminal.printError(`warning: ${escapeControls(error.message)}`);

@@ -153,7 +153,7 @@ async function showUnits(context: CommandContext, args: string[], options: Optio
       context.terminal.printError(`Unit ${name} does not exist.`);
     statuses = selection.missing.map(() => unknownStatus(context));
     if (output === 'text') statuses.push(...(await showStatus(context, selection, options)));
-    else await showData(context, selection, output);
+    else await showData(context, selection);
     if (output === 'text' && machine === undefined) await showNamesakes(context, args, selection);
     if (exitCode) {
       // systemctl also calls a finished job or a stopped unit not active, so the cluster decides.
@@ -191,16 +191,15 @@ async function hasProblems(client: ApiClient, { units, projects }: Selection): P
 
 /** Prints what the cluster knows about each unit and project, without asking the machines. */
 async function showData(
-  { terminal, connect }: CommandContext,
+  { printResult, connect }: CommandContext,
   { units, projects }: Selection,
-  output: 'json' | 'yaml',
 ): Promise<void> {
   const client = connect();
   // A unit kept since a restore may have no record in etcd. Print its selected entry instead.
   const details = await Promise.all(
     units.map(async (unit) => (await client.unit(unit.name)) ?? (unit.keptOn ? unit : null)),
   );
-  await printData(terminal, output, [...details.filter((unit) => unit !== null), ...projects]);
+  await printResult([...details.filter((unit) => unit !== null), ...projects]);
 }
 
 /** Prints each unit and project as text. @returns their exit statuses */
