@@ -44,5 +44,5 @@ export async function* readEvents(
 }
 
 function streamError(body: ErrorBody['error']): RequestError {
-  return new RequestError(body.code === 'compacted' ? 410 : 503, body);
+  return new RequestError(body.code === 'compacted' ? 410 : 503, body.message);
 }

@@ -15,12 +15,10 @@ export interface UserPermissions {
 export class RequestError extends Error {
   /** The HTTP status, or 0 if there was no response. */
   readonly status: number;
-  readonly body: ErrorBody['error'];
 
-  constructor(status: number, body: ErrorBody['error']) {
-    super(body.message);
+  constructor(status: number, message: string) {
+    super(message);
     this.status = status;
-    this.body = body;
   }
 }
 
@@ -46,15 +44,13 @@ async function call(path: string, signal: AbortSignal, body?: object): Promise<R
     },
     ...(body && { method: 'POST', body: JSON.stringify(body) }),
   }).catch(() => {
-    throw new RequestError(0, { code: 'unreachable', message: 'musterctl web does not respond' });
+    throw new RequestError(0, 'musterctl web does not respond');
   });
   if (response.ok) return response;
   // The body may not be JSON, because a reverse proxy sends its own error pages.
   const { error }: Partial<ErrorBody> = await response.json().catch(() => ({}));
-  throw new RequestError(
-    response.status,
-    error ?? { code: 'unknown', message: `the response has status ${response.status}` },
-  );
+  const { status } = response;
+  throw new RequestError(status, error ? error.message : `the response has status ${status}`);
 }
 
 /** Makes a GET request, or with a body a POST request. @throws {RequestError} */
