@@ -87,17 +87,9 @@ const hashes = new WeakMap<StaticProxyConfig, string>();
 
 /** Hashes the rendered structure, so the hash also changes if a new musterd renders other lines. */
 export function proxyConfigHash(structure: StaticProxyConfig): string {
-  const hash = hashes.get(structure) ?? digest(sections(structure, {}, anySite, ''));
+  const hash = hashes.get(structure) ?? digest(renderHaproxyConfig(structure, {}, anySite, ''));
   hashes.set(structure, hash);
   return hash;
-}
-
-export function renderHaproxyConfig(
-  structure: StaticProxyConfig,
-  tables: BackendTables,
-  site: ProxyMachineSettings,
-): string {
-  return sections(structure, tables, site, proxyConfigHash(structure));
 }
 
 /** Each revision gets its own file, so that a new one leaves the current configuration intact. */
@@ -148,11 +140,11 @@ function longestFirst(paths: readonly RoutePath[]): RoutePath[] {
     .sort((a, b) => b.path.length - a.path.length);
 }
 
-function sections(
+export function renderHaproxyConfig(
   structure: StaticProxyConfig,
   tables: BackendTables,
   site: ProxyMachineSettings,
-  hash: string,
+  hash = proxyConfigHash(structure),
 ): string {
   const hosts = validHosts(structure);
   const own = new Map(

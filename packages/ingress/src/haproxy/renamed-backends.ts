@@ -2,7 +2,7 @@ import type { Address, RecordCacheSnapshot } from '@muster/core';
 import type { RouteHost, RoutePath } from '@muster/core/routes';
 import { routeKey } from '@muster/core/routes';
 import type { StaticProxyConfig } from './config-file.ts';
-import { backendNameOf } from './tables.ts';
+import { addressKey, backendNameOf } from './tables.ts';
 import type { BackendTable, BackendTables } from './tables.ts';
 
 /**
@@ -64,8 +64,8 @@ function remainingCopies(
   old: BackendTable,
   { records }: RecordCacheSnapshot<Address>,
 ): BackendTable | undefined {
-  const present = new Set([...records.values()].map(({ unit, machine }) => `${unit}/${machine}`));
-  const servers = old.servers.filter(({ unit, machine }) => present.has(`${unit}/${machine}`));
+  const present = new Set([...records.values()].map(addressKey));
+  const servers = old.servers.filter((server) => present.has(addressKey(server)));
   return servers.length > 0 ? { servers, holds: true } : undefined;
 }
 

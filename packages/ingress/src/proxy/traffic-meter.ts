@@ -1,4 +1,4 @@
-import { groupBy, Mutex, ReconcileLoop } from '@muster/core';
+import { getOrCreate, groupBy, Mutex, ReconcileLoop } from '@muster/core';
 import type { Address, Clock } from '@muster/core';
 import {
   isIpAddress,
@@ -137,8 +137,7 @@ export class TrafficMeter implements LocalTraffic {
     this.#sampledAt = now;
     for (const { backend, address, counts } of increases) {
       if (address !== null) continue;
-      const series = this.#routes.get(backend) ?? new TrafficSeries();
-      this.#routes.set(backend, series);
+      const series = getOrCreate(this.#routes, backend, () => new TrafficSeries());
       series.add(counts, now, trafficHistoryMinutes);
     }
     this.#countCopies(increases, now);
