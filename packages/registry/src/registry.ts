@@ -119,14 +119,12 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const interruptions = (): number => contact.interruptions;
   const identity = new StoreIdentityCheck({ ...options, store, keys, interruptions });
   const common = { store, identity, keys, contact, clock, log };
-  const reads = observer === undefined ? {} : { onRead: observer.fullRead };
-  const renewals = observer === undefined ? {} : { onRenewal: observer.leaseRenewal };
   const probe: EtcdMemberProber['probe'] = async () =>
     (await bare.members?.probe(keys.cluster)) ?? [];
-  const heartbeatOptions = { ...common, machineId, probeMembers: probe, ...renewals };
-  const presence = new PresenceHeartbeat(heartbeatOptions);
-  const agent = new EtcdAgentRegistry({ ...common, machineId, presence, ...reads });
-  const view = new SharedClusterView({ ...common, ...reads });
+  const { fullRead: onRead, leaseRenewal: onRenewal } = observer ?? {};
+  const presence = new PresenceHeartbeat({ ...common, machineId, probeMembers: probe, onRenewal });
+  const agent = new EtcdAgentRegistry({ ...common, machineId, presence, onRead });
+  const view = new SharedClusterView({ ...common, onRead });
   // The history uses the store without the connectivity tracker. Its readers must not affect
   // whether this machine counts as connected.
   const history = new EtcdHistoryReader({ ...common, store: seen, closing: closing.signal });

@@ -85,8 +85,9 @@ export class EtcdUnitRegistry implements UnitRegistry {
     const { keys } = options;
     this.#options = options;
     this.#hold = new RestoreHoldGuard(options);
-    this.credentials = new EtcdCredentialRegistry({ ...options, write: this.#one.bind(this) });
-    this.notify = createAlertRegistry(options, (change) => this.#one(change));
+    const one = this.#one.bind(this);
+    this.credentials = new EtcdCredentialRegistry({ ...options, write: one });
+    this.notify = createAlertRegistry(options, one);
     this.policy = {
       write: (policy, expect) => this.#one(recordWrite(keys.policy, expect, policy, encodePolicy)),
       writeFirewall: (settings, expect) =>
@@ -94,22 +95,11 @@ export class EtcdUnitRegistry implements UnitRegistry {
       writeRebalance: (rebalance, expect) =>
         this.#one(recordWrite(keys.rebalance, expect, rebalance, encodeRebalance), expect === 0),
     };
-    this.restores = createRestoreRegistry(options, this.#hold, {
-      one: (change) => this.#one(change),
-      all: async (changes) => {
-        const outcomes = await this.#write(changes);
-        if (outcomes.some(({ type }) => type !== 'written')) throw storeReplaced();
-      },
-    });
-    this.projects = projectRegistry(options, {
-      plain: async (changes) => (await this.#write(changes)).map(toResult),
-      ofUnits: this.#changeUnits.bind(this),
-    });
-    this.bundles = new EtcdBundleRegistry({
-      keys,
-      read: (wanted) => this.#readTrusted(wanted),
-      write: (one) => this.#one(one),
-    });
+    const plain = async (changes: readonly ConditionalWrite[]) =>
+      (await this.#write(changes)).map(toResult);
+    this.restores = createRestoreRegistry(options, this.#hold, { one, plain });
+    this.projects = projectRegistry(options, { plain, ofUnits: this.#changeUnits.bind(this) });
+    this.bundles = new EtcdBundleRegistry({ keys, read: this.#readTrusted.bind(this), write: one });
     this.history = options.history;
   }
 
@@ -120,7 +110,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
     const unique = [...new Set(names)];
     const found = await this.#readTrusted(unique.map((name) => keys.unit(name)));
     const units = unique.flatMap(
-      (name) => this.#parse(found.get(keys.unit(name)), (stored) => parseUnit(name, stored)) ?? [],
+      (name) => this.#parse(parseUnit, name, found.get(keys.unit(name))) ?? [],
     );
     const hashes = [...new Set(units.map((unit) => unit.hash))];
     const files = await this.#read(hashes.map((hash) => keys.file(hash)));
@@ -139,8 +129,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
     const names = [...new Set(units.map((unit) => templateOf(unit) ?? unit))];
     const found = await this.#readTrusted(names.map((name) => keys.change(name)));
     const changes = names.flatMap(
-      (name) =>
-        this.#parse(found.get(keys.change(name)), (each) => parseRollingUpdate(name, each)) ?? [],
+      (name) => this.#parse(parseRollingUpdate, name, found.get(keys.change(name))) ?? [],
     );
     return new Map(changes.map((change) => [change.name, change]));
   }
@@ -189,7 +178,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
   async machine(id: string): Promise<Machine | null> {
     const key = this.#options.keys.machine(id);
     const found = await this.#readTrusted([key]);
-    return this.#parse(found.get(key), (stored) => parseMachine(id, stored));
+    return this.#parse(parseMachine, id, found.get(key));
   }
 
   async writeSettings(
@@ -297,9 +286,9 @@ export class EtcdUnitRegistry implements UnitRegistry {
   async #detail(name: string): Promise<StoredUnitDetail | null> {
     const { store, keys } = this.#options;
     const head = await store.txn({ success: [keys.unit(name), keys.placement(name)].map(getKey) });
-    const unit = this.#parse(head.gets[0]?.keys[0], (stored) => parseUnit(name, stored));
+    const unit = this.#parse(parseUnit, name, head.gets[0]?.keys[0]);
     if (unit === null) return null;
-    const placement = this.#parse(head.gets[1]?.keys[0], (s) => parsePlacement(name, s));
+    const placement = this.#parse(parsePlacement, name, head.gets[1]?.keys[0]);
     const machines = placement?.machines.map(({ machine }) => machine) ?? [];
     const { revision } = head;
     const group = templateOf(name) ?? name;
@@ -312,24 +301,20 @@ export class EtcdUnitRegistry implements UnitRegistry {
       ],
       revision,
     );
-    const each = <T>(
-      key: (machine: string, unit: string) => string,
-      parse: (at: { machine: string; unit: string }, stored: StoredKey) => ParseResult<T>,
-    ): T[] =>
-      machines.flatMap((machine) => {
-        const at = { machine, unit: name };
-        return this.#parse(found.get(key(machine, name)), (stored) => parse(at, stored)) ?? [];
-      });
+    const copies = machines.map((machine) => ({ machine, unit: name }));
     return {
       revision,
       unit,
       file: found.get(keys.file(unit.hash))?.value ?? null,
       failures: placement?.failures ?? null,
-      change: this.#parse(found.get(keys.change(group)), (stored) =>
-        parseRollingUpdate(group, stored),
+      change: this.#parse(parseRollingUpdate, group, found.get(keys.change(group))),
+      assignments: copies.flatMap(
+        (at) =>
+          this.#parse(parseAssignment, at, found.get(keys.assignment(at.machine, name))) ?? [],
       ),
-      assignments: each(keys.assignment, parseAssignment),
-      states: each(keys.state, parseUnitState),
+      states: copies.flatMap(
+        (at) => this.#parse(parseUnitState, at, found.get(keys.state(at.machine, name))) ?? [],
+      ),
     };
   }
 
@@ -354,9 +339,12 @@ export class EtcdUnitRegistry implements UnitRegistry {
     return found;
   }
 
-  #parse<T>(stored: StoredKey | undefined, parse: (stored: StoredKey) => ParseResult<T>): T | null {
-    if (stored === undefined) return null;
-    return recordOrWarn(parse(stored), stored.key, this.#options.log) ?? null;
+  #parse<Id, T>(
+    parse: (id: Id, stored: StoredKey) => ParseResult<T>,
+    id: Id,
+    stored: StoredKey | undefined,
+  ): T | null {
+    return (stored && recordOrWarn(parse(id, stored), stored.key, this.#options.log)) ?? null;
   }
 }
 

@@ -91,11 +91,7 @@ export class EtcdStore extends FailoverStore<SingleMemberStore> {
     if (known !== undefined) return known.request(doing, call, deadlineMs);
     const tls = endpoint.startsWith('http:') ? undefined : this.#options.tls;
     const member = new SingleMemberStore({ endpoint, tls, title: endpoint });
-    try {
-      return await member.request(doing, call, deadlineMs);
-    } finally {
-      await member.close();
-    }
+    return member.request(doing, call, deadlineMs).finally(() => member.close());
   }
 
   override async close(): Promise<void> {

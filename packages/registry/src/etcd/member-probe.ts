@@ -1,4 +1,5 @@
 import { createConnection } from 'node:net';
+import { getOrCreate } from '@muster/core';
 import type { EtcdMember } from '@muster/core';
 import type { Etcd3, IMember } from 'etcd3';
 import type { MemberLocation, EtcdMemberDirectory } from '../store/store.ts';
@@ -109,11 +110,7 @@ export class EtcdMemberPinger implements EtcdMemberDirectory {
     if (this.#silent.size > 0) this.#generation -= 1;
     const generation = this.#generation;
     return {
-      connect: (url) => {
-        const client = clients.get(url) ?? this.#options.connect(url, generation);
-        clients.set(url, client);
-        return client;
-      },
+      connect: (url) => getOrCreate(clients, url, () => this.#options.connect(url, generation)),
       close: () => {
         for (const client of clients.values()) client.close();
       },

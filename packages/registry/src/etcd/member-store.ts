@@ -1,3 +1,4 @@
+import { fallbackOnError } from '@muster/core';
 import type { MusterError } from '@muster/core';
 import type { Etcd3 } from 'etcd3';
 import { connectEtcdMember, rejectAfter } from './connect.ts';
@@ -109,11 +110,8 @@ export class SingleMemberStore implements MemberConnection {
   }
 
   async compact(revision: number): Promise<void> {
-    try {
-      await this.request('compact', (client) => client.kv.compact({ revision }));
-    } catch (error) {
-      if (!(error instanceof CompactedError)) throw error;
-    }
+    const compacted = this.request('compact', (client) => client.kv.compact({ revision }));
+    await compacted.catch(fallbackOnError(CompactedError, null));
   }
 
   watch(ranges: readonly WatchRange[], listener: WatchListener): Watch {

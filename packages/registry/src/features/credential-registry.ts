@@ -11,7 +11,7 @@ import type {
   Revision,
   UnitWriteResult,
 } from '@muster/core';
-import type { ConditionalWrite, WriteOutcome } from '../records/conditional-writes.ts';
+import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import {
   encodeCredential,
   previousCredentialSlot,
@@ -20,7 +20,7 @@ import {
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove, getKey } from '../store/store.ts';
-import type { Store, StoredKey } from '../store/store.ts';
+import type { StoredKey } from '../store/store.ts';
 import type { StoreIdentityCheck } from '../view/store-identity.ts';
 
 interface CredentialRegistryOptions {
@@ -125,21 +125,6 @@ export class EtcdCredentialRegistry implements CredentialRegistry {
       `the credential ${name} is damaged in etcd: delete ${key} there, and set it again`,
     );
   }
-}
-
-/** Returns the leader's access to credentials. @param write - fails if the leadership was lost */
-export function createCredentialRegistryForLeader(
-  { store, keys }: { readonly store: Store; readonly keys: EtcdKeyBuilder },
-  write: (changes: readonly ConditionalWrite[]) => Promise<readonly WriteOutcome[]>,
-): CredentialRegistry {
-  return new EtcdCredentialRegistry({
-    keys,
-    identity: { read: (success) => store.txn({ success }) },
-    write: async (change) => {
-      const [outcome] = await write([change]);
-      return outcome?.type === 'written' ? outcome : { type: 'conflict' };
-    },
-  });
 }
 
 function base64(value: Uint8Array): string {

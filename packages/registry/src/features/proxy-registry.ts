@@ -1,4 +1,4 @@
-import { Mutex, StoreUnavailableError } from '@muster/core';
+import { fallbackOnError, Mutex, StoreUnavailableError } from '@muster/core';
 import type { ProxyRegistry } from '@muster/core/routes';
 import type { PresenceHeartbeat } from '../presence/presence.ts';
 import { parseProxiedPorts } from '../records/route-codec.ts';
@@ -137,10 +137,7 @@ export class EtcdProxyRegistry implements ProxyRegistry {
     const isOwner = { target: 'lease', key: keys.machine(machineId), equals: lease } as const;
     const answer = await store
       .txn({ compare: [identity.fence(), isOwner, ...compares], success })
-      .catch((error: unknown) => {
-        if (error instanceof LeaseGoneError) return null;
-        throw error;
-      });
+      .catch(fallbackOnError(LeaseGoneError, null));
     if (answer?.succeeded !== true) {
       throw new StoreUnavailableError('etcd: the records of this machine have changed meanwhile');
     }

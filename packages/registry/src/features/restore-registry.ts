@@ -9,8 +9,8 @@ import type { StoreContext } from '../view/store-context.ts';
 
 interface Writes {
   readonly one: (change: ConditionalWrite) => Promise<UnitWriteResult>;
-  /** Throws unless all changes were written. */
-  readonly all: (changes: readonly ConditionalWrite[]) => Promise<void>;
+  /** Throws if the store was replaced. */
+  readonly plain: (changes: readonly ConditionalWrite[]) => Promise<unknown>;
 }
 
 export function createRestoreRegistry(
@@ -34,6 +34,6 @@ export function createRestoreRegistry(
       return new Map(all.filter(([, copies]) => copies.length > 0));
     },
     releaseKept: async (releases) =>
-      writes.all(releases.map((each) => keptCopyReleaseWrite(keys, each))),
+      void (await writes.plain(releases.map((each) => keptCopyReleaseWrite(keys, each)))),
   };
 }

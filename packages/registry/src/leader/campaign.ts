@@ -48,11 +48,7 @@ export class LeaderElector implements LeaderCampaign {
 
   async lead(stop: AbortSignal): Promise<Leadership | null> {
     const { signal, unlink } = linkSignals([stop, this.#options.closing]);
-    try {
-      return await this.#campaign(signal);
-    } finally {
-      unlink();
-    }
+    return this.#campaign(signal).finally(unlink);
   }
 
   async #campaign(signal: AbortSignal): Promise<Leadership | null> {

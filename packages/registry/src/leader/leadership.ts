@@ -23,7 +23,7 @@ import type { Digest } from '@muster/core/files';
 import type { KeptCopyRelease, KeptReleaseWrite, Restore } from '@muster/core/recovery';
 import { proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
-import { createCredentialRegistryForLeader } from '../features/credential-registry.ts';
+import { EtcdCredentialRegistry } from '../features/credential-registry.ts';
 import {
   etcdTxnLimits,
   recordWrite,
@@ -102,9 +102,14 @@ export class EtcdLeadership implements Leadership {
     this.#record = options.record;
     this.fence = options.fence;
     this.certificates = routeCertificateStore(options, (change) => this.#one(change));
-    this.credentials = createCredentialRegistryForLeader(options, (changes) =>
-      this.#enqueueWrites(changes),
-    );
+    this.credentials = new EtcdCredentialRegistry({
+      keys: options.keys,
+      identity: { read: (success) => options.store.txn({ success }) },
+      write: async (change) => {
+        const [outcome] = await this.#enqueueWrites([change]);
+        return outcome?.type === 'written' ? outcome : { type: 'conflict' };
+      },
+    });
   }
 
   get signal(): AbortSignal {

@@ -94,10 +94,6 @@ export class EtcdMembershipClient {
       throw new StoreUnavailableError(`etcd at ${member.peerUrl} has not started yet`);
     }
     const store = this.#store.at(member.clientUrl);
-    try {
-      return await store.request(doing, call);
-    } finally {
-      await store.close();
-    }
+    return store.request(doing, call).finally(() => store.close());
   }
 }

@@ -1,6 +1,6 @@
 import { chunksFittingTxn, maxPutsOnLease } from '../records/txn-chunks.ts';
 import { get, LeaseGoneError, put, unchanged, getKey } from '../store/store.ts';
-import type { Get, RangePage, StoredKey } from '../store/store.ts';
+import type { Get, RangePage } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 interface MoveRecordsOptions extends Pick<StoreContext, 'store' | 'keys'> {
@@ -28,7 +28,7 @@ export async function moveRecordsToLease(options: MoveRecordsOptions): Promise<v
     compare: [{ target: 'lease', key, equals: from }],
     success: [put(key, value, to), ...reads],
     // If the response to an earlier attempt was lost, the record is already on the new lease.
-    failure: [get({ key, end: null }), ...reads],
+    failure: [getKey(key), ...reads],
   });
   const isThere = moved.succeeded || moved.gets[0]?.keys[0]?.lease === to;
   if (!isThere) {
@@ -58,14 +58,12 @@ async function moveAllStates(options: StateMove, pages: readonly RangePage[]): P
   const size = Math.min(statesPerTxn, maxPutsOnLease(pages.flatMap(({ keys }) => keys).length));
   for (const { keys } of pages) {
     const states = keys.filter(({ lease }) => lease === options.from);
-    for (const part of chunksFittingTxn(states, size)) await moveStates(options, part);
+    for (const part of chunksFittingTxn(states, size)) {
+      await options.store.txn({
+        // If another process has changed one of these states since the read, none of them is moved.
+        compare: part.map(({ key, modRevision }) => unchanged(key, modRevision)),
+        success: part.map(({ key, value }) => put(key, value, options.to)),
+      });
+    }
   }
-}
-
-async function moveStates({ store, to }: StateMove, states: readonly StoredKey[]): Promise<void> {
-  await store.txn({
-    // If another process has changed one of these states since the read, none of them is moved.
-    compare: states.map(({ key, modRevision }) => unchanged(key, modRevision)),
-    success: states.map(({ key, value }) => put(key, value, to)),
-  });
 }

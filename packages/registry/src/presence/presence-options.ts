@@ -22,7 +22,7 @@ export interface PresenceOptions extends StoreContext {
   readonly machineId: string;
   /** Checks which members of etcd respond. Returns an empty list if the store has no members. */
   readonly probeMembers: EtcdMemberProber['probe'];
-  readonly onRenewal?: StoreMetricsObserver['leaseRenewal'];
+  readonly onRenewal?: StoreMetricsObserver['leaseRenewal'] | undefined;
 }
 
 /** The time during which this machine is registered on one lease. */

@@ -40,7 +40,7 @@ export function activateRevisionWrite(
     // The revision's key is expected too, so that its nonce is found after a lost response. The
     // project's record would not do, because the leader soon rewrites it.
     expect: new Map([
-      unchanged(keys, project),
+      [keys.project(project.name), project.modRevision],
       [key, 0],
       [keys.limits(project.name), limitsRevision],
     ]),
@@ -74,7 +74,7 @@ export function projectLimitsWrite(
 export function rolloutWrites(keys: EtcdKeyBuilder, step: RolloutWrite): ConditionalWrite[] {
   const { project } = step;
   const key = keys.project(project.name);
-  const expect = new Map([unchanged(keys, project)]);
+  const expect = new Map([[key, project.modRevision]]);
   switch (step.type) {
     case 'units':
       return step.writes.map((write) => {
@@ -106,11 +106,4 @@ export function rolloutWrites(keys: EtcdKeyBuilder, step: RolloutWrite): Conditi
 
 function projectChange(keys: EtcdKeyBuilder, project: Project): ConditionalWrite {
   return recordWrite(keys.project(project.name), project.modRevision, project, encodeProject);
-}
-
-function unchanged(
-  keys: EtcdKeyBuilder,
-  { name, modRevision }: Project,
-): readonly [string, number] {
-  return [keys.project(name), modRevision];
 }

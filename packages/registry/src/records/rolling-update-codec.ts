@@ -11,7 +11,6 @@ import type {
   RollingUpdateFields,
   ChangeFailure,
   ErrorCheck,
-  JsonFields,
   ParseResult,
   RollingRequestGroup,
 } from '@muster/core';
@@ -27,6 +26,25 @@ const readErrorCheck = field.object<ErrorCheck>({
   counts: field.optional(
     field.object({ tested: responses, baseline: responses, silentProxies: field.count }),
   ),
+});
+
+const requestFields = { id: field.text, isRestart: field.trueOrAbsent };
+const readRequests = field.objects<RollingRequestGroup>({
+  ...requestFields,
+  stage: field.optional(field.oneOf(blueGreenStages)),
+  errorCheck: field.optional(readErrorCheck),
+});
+
+const readFailures = field.objects<ChangeFailure>({
+  ...requestFields,
+  hash: field.text,
+  unit: field.text,
+  machine: field.text,
+  invocationId: field.nullable(field.text),
+  // An unknown code from a later version is read as `failed`.
+  code: (f, name) => changeFailureCodes.find((known) => known === f.text(name)) ?? 'failed',
+  reason: (f, name) => escapeControls(f.text(name)),
+  rolledBack: field.objects({ unit: field.text, machine: field.text }),
 });
 
 export function encodeRollingUpdate(change: RollingUpdateFields, nonce: string): string {
@@ -47,36 +65,11 @@ export function parseRollingUpdate(name: string, stored: StoredKey): ParseResult
         return file.listOfTexts('units').map((unit) => [unit, hash] as const);
       }),
     ),
-    requests: f.objects('requests').map((request) => ({
-      ...readRequest(request),
-      ...(request.has('stage') && { stage: request.oneOf('stage', blueGreenStages) }),
-      ...(request.has('errorCheck') && { errorCheck: readErrorCheck(request, 'errorCheck') }),
-    })),
-    failures: f.objects('failures').map(readFailure),
+    requests: readRequests(f, 'requests'),
+    failures: readFailures(f, 'failures'),
     trials: f.listOfTexts('trials'),
     forgiven: f.listOfTexts('forgiven'),
     createRevision: stored.createRevision,
     modRevision: stored.modRevision,
   }));
-}
-
-function readRequest(f: JsonFields): RollingRequestGroup {
-  return { id: f.text('id'), ...f.marks('isRestart') };
-}
-
-function readFailure(f: JsonFields): ChangeFailure {
-  const code = f.text('code');
-  return {
-    ...readRequest(f),
-    hash: f.text('hash'),
-    unit: f.text('unit'),
-    machine: f.text('machine'),
-    invocationId: f.textOrNull('invocationId'),
-    // An unknown code from a later version is read as `failed`.
-    code: changeFailureCodes.find((known) => known === code) ?? 'failed',
-    reason: escapeControls(f.text('reason')),
-    rolledBack: f
-      .objects('rolledBack')
-      .map((copy) => ({ unit: copy.text('unit'), machine: copy.text('machine') })),
-  };
 }

@@ -1,3 +1,4 @@
+import { fallbackOnError } from '@muster/core';
 import type { Revision } from '@muster/core';
 import { isRestorePending, RestoreHeldError } from '@muster/core/recovery';
 import { parseRestore } from '../records/restore-codec.ts';
@@ -20,12 +21,8 @@ export class RestoreHoldGuard {
 
   /** Whether the cluster was ever restored. The result is cached, except during a hold. */
   async isRestored(): Promise<boolean> {
-    try {
-      return (this.#revision ?? (await this.read())) > 0;
-    } catch (error) {
-      if (error instanceof RestoreHeldError) return true;
-      throw error;
-    }
+    if (this.#revision !== null) return this.#revision > 0;
+    return this.read().then((revision) => revision > 0, fallbackOnError(RestoreHeldError, true));
   }
 
   /**

@@ -30,7 +30,7 @@ export interface WatchContext extends StoreContext {
   /** Reports the store's revision after every response, which reveals a lagging watch. */
   readonly contact: Pick<ConnectivityTracker, 'onRevision'>;
   /** Called after all ranges were read again. */
-  readonly onRead?: () => void;
+  readonly onRead?: (() => void) | undefined;
 }
 
 export interface InformerOptions extends WatchContext {

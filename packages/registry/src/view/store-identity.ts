@@ -3,7 +3,6 @@ import type {
   Revision,
   EtcdIdentityRecord,
   EtcdIdentityStore,
-  RaftLogIdentity,
   Unsubscribe,
   ClockAndLog,
 } from '@muster/core';
@@ -42,13 +41,7 @@ interface StoreIdentityOptions extends StoreTrustOptions, ClockAndLog {
 
 type Acceptance = Pick<EtcdIdentityRecord, 'acceptedAt' | 'keepsNoUnits'>;
 
-interface KnownCluster extends Omit<EtcdIdentityRecord, 'log' | 'restore' | 'actedOn'> {
-  revision: Revision;
-  restore?: EtcdIdentityRecord['restore'];
-  actedOn?: Revision | undefined;
-  /** The last known position of etcd's raft log. Null if it was not read yet. */
-  log: RaftLogIdentity | null;
-}
+type KnownCluster = { -readonly [Field in keyof EtcdIdentityRecord]: EtcdIdentityRecord[Field] };
 
 /** Is saved as the revision of a restored store, so that it stays untrusted after a restart. */
 const neverTrusted = Number.MAX_SAFE_INTEGER;
@@ -115,7 +108,7 @@ export class StoreIdentityCheck {
   /** Returns the locally saved identity of the store, which needs no connection to etcd. */
   async known(): Promise<EtcdIdentityRecord | null> {
     await this.#load();
-    return this.#known && recordOf(this.#known);
+    return this.#known && { ...this.#known };
   }
 
   /** @throws {StoreUntrustedError} */
@@ -211,7 +204,7 @@ export class StoreIdentityCheck {
     // A parallel call may have loaded it first and updated it since.
     if (this.#isLoaded) return;
     this.#isLoaded = true;
-    this.#known = known === null ? null : { ...known, log: known.log ?? null };
+    this.#known = known && { ...known };
     this.#savedRevision = known?.revision ?? 0;
   }
 
@@ -244,13 +237,10 @@ export class StoreIdentityCheck {
     if (cluster === null) return;
     this.#fence = cluster.createRevision;
     const isFirst = this.#known === null;
-    if (this.#known === null) {
-      const acceptance = { acceptedAt: revision, keepsNoUnits: true } as const;
-      this.#known = { clusterId: cluster.id, revision, log: null, ...acceptance };
-    }
+    this.#known ??= { clusterId: cluster.id, revision, acceptedAt: revision, keepsNoUnits: true };
     if (restore !== null) this.#recordRestore(this.#known, restore);
     this.seen(revision);
-    this.#recordLog(this.#known, log?.position ?? null);
+    if (log !== null) this.#recordLog(this.#known, log.position);
     if (isFirst) await this.#saving.idle();
   }
 
@@ -260,7 +250,8 @@ export class StoreIdentityCheck {
     const actedOn = isRestorePending(restore) ? before : undefined;
     if (known.restore !== undefined && known.actedOn === actedOn) return;
     known.restore = { id, firstRevision };
-    known.actedOn = actedOn;
+    if (actedOn === undefined) delete known.actedOn;
+    else known.actedOn = actedOn;
     this.#savedRevision = 0;
     this.#saveSoon(known);
   }
@@ -273,10 +264,10 @@ export class StoreIdentityCheck {
     // The known position is taken first, so that the one that is read cannot be older.
     const known = this.#known;
     // A restored store starts a new log, and its `restore` record has already identified it.
-    const isNew = known === null || (known.restore !== undefined && known.log === null);
+    const isNew = known === null || (known.restore !== undefined && known.log === undefined);
     const floor = isNew ? null : raftLogLowerBound(known);
     // An older musterd may have saved no log position. Then only this record reveals a restore.
-    const isMissed = known?.log === null && known.revision < (made?.firstRevision ?? 0);
+    const isMissed = known !== null && !known.log && known.revision < (made?.firstRevision ?? 0);
     let position = await store.logPosition(keys.cluster);
     if (floor !== null && raftLogProblem(floor, position) !== null) {
       // As in `read`, a second request confirms it.
@@ -300,9 +291,8 @@ export class StoreIdentityCheck {
     );
   }
 
-  #recordLog(known: KnownCluster, position: RaftLogPosition | null): void {
-    if (position === null) return;
-    const isFirst = known.log === null;
+  #recordLog(known: KnownCluster, position: RaftLogPosition): void {
+    const isFirst = known.log === undefined;
     known.log = nextRaftLogIdentity(raftLogLowerBound(known), position);
     if (!isFirst) return;
     this.#savedRevision = 0;
@@ -378,7 +368,7 @@ export class StoreIdentityCheck {
   }
 
   #saveSoon(known: KnownCluster): void {
-    const record = recordOf(known);
+    const record = { ...known };
     const { revision } = record;
     const { knownStore, clock, log } = this.#options;
     if (revision === this.#savedRevision) return;
@@ -391,13 +381,4 @@ export class StoreIdentityCheck {
         log.error({ err }, 'could not save which store this machine belongs to');
       });
   }
-}
-
-function recordOf({ log, restore, actedOn, ...rest }: KnownCluster): EtcdIdentityRecord {
-  return {
-    ...rest,
-    ...(log === null ? {} : { log }),
-    ...(restore === undefined ? {} : { restore }),
-    ...(actedOn === undefined ? {} : { actedOn }),
-  };
 }

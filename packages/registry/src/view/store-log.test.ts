@@ -8,7 +8,7 @@ function at(
 ): { etcdCluster: string; atLeast: number; atMost: number } {
   return { etcdCluster, atLeast: entries - revision, atMost: entries - revision };
 }
-const ofOldVersion = { revision: 12, log: null };
+const ofOldVersion = { revision: 12 };
 const known = {
   revision: 12,
   log: nextRaftLogIdentity(raftLogLowerBound(ofOldVersion), at(18, 12)),
@@ -40,7 +40,7 @@ test('the record of an older version is enough to detect a restore with a raised
 });
 
 test('an accepted restore is not detected again, even if an older version accepted it', () => {
-  const accepted = { revision: 1_000_000_020, log: null };
+  const accepted = { revision: 1_000_000_020 };
   expect(raftLogProblem(raftLogLowerBound(accepted), at(40, 1_000_000_030))).toBeNull();
 });
 

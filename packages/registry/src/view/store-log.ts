@@ -1,4 +1,4 @@
-import type { Revision, RaftLogIdentity } from '@muster/core';
+import type { EtcdIdentityRecord, RaftLogIdentity } from '@muster/core';
 import type { RaftLogPosition } from '../store/store.ts';
 
 /** The lowest log position that the known store can have now. See `RaftLogPosition`. */
@@ -8,10 +8,7 @@ interface LogFloor {
   readonly surplus: number;
 }
 
-export function raftLogLowerBound(known: {
-  readonly revision: Revision;
-  readonly log: RaftLogIdentity | null;
-}): LogFloor {
+export function raftLogLowerBound(known: Pick<EtcdIdentityRecord, 'revision' | 'log'>): LogFloor {
   // If the log was never read, the only safe bound is that it had 0 entries at that revision.
   return known.log ?? { etcdCluster: null, surplus: -known.revision };
 }
