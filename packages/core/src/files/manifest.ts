@@ -111,7 +111,9 @@ function entriesIn(encoded: Uint8Array): ManifestEntry[] {
 }
 
 function entryOf(line: string, index: number): ManifestEntry {
-  const [type, path, third, sha256] = fieldsOf(line);
+  // No valid entry is this long, and a long nested line could make the parser use much memory.
+  const fields: unknown = line.length < 64 * 1024 ? tryOrNull(() => JSON.parse(line)) : null;
+  const [type, path, third, sha256]: readonly unknown[] = Array.isArray(fields) ? fields : [];
   if (typeof path === 'string') {
     if (type === 'd') return { type: 'folder', path };
     if (type === 'l' && typeof third === 'string') return { type: 'link', path, target: third };
@@ -120,12 +122,6 @@ function entryOf(line: string, index: number): ManifestEntry {
     }
   }
   return refuse(`line ${index + 2} of the manifest is not an entry`);
-}
-
-function fieldsOf(line: string): readonly unknown[] {
-  // No valid entry is this long, and a long nested line could make the parser use much memory.
-  const fields: unknown = line.length < 64 * 1024 ? tryOrNull(() => JSON.parse(line)) : null;
-  return Array.isArray(fields) ? fields : [];
 }
 
 function checked(entries: readonly ManifestEntry[], encoded: Uint8Array, digest: Digest): Manifest {

@@ -85,15 +85,9 @@ export function joinPaths(...parts: readonly string[]): string {
 export function expandNameSpecifiers(unit: string, value: string): string {
   const { prefix, instance } = parseUnitName(unit);
   const stem = instance === null ? prefix : `${prefix}@%i`;
-  const last = prefix.slice(prefix.lastIndexOf('-') + 1);
-  const names: Readonly<Record<string, string>> = {
-    '%n': `${stem}.service`,
-    '%N': stem,
-    '%p': prefix,
-    '%P': unescapeUnitNamePart(prefix),
-    '%j': last,
-    '%J': unescapeUnitNamePart(last),
-    '%f': instance === null ? `/${unescapeUnitNamePart(prefix)}` : '%f',
-  };
-  return value.replace(/%./g, (specifier) => names[specifier] ?? specifier);
+  const names: Readonly<Record<string, string>> = { '%n': `${stem}.service`, '%N': stem };
+  const fromPrefix = instance === null ? /%[pPjJf]/ : /%[pPjJ]/;
+  return value.replace(/%./g, (specifier) =>
+    fromPrefix.test(specifier) ? partOfName(specifier, unit) : (names[specifier] ?? specifier),
+  );
 }

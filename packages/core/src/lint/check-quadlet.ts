@@ -137,21 +137,15 @@ function imageWarnings(file: UnitFile, section: string): string[] {
   }
   const isFixed = /[:@]|%i|^[0-9a-f]{64}$/.test(image.slice(image.lastIndexOf('/') + 1));
   const isPulled = lastOptionUnquoted(file, section, 'Pull') !== 'never';
-  const shortName = isPulled ? shortNameWarnings(image) : [];
-  if (isFixed && !image.endsWith(':latest')) return shortName;
-  return [
-    ...shortName,
-    `Image=${image} may be another image on the next machine: write a version, or what "podman image inspect --format '{{index .RepoDigests 0}}' ${image}" prints`,
-  ];
-}
-
-/** Unlike Docker, podman has no default registry, and Debian configures none. */
-function shortNameWarnings(image: string): string[] {
   const full = qualifiedImageName(image);
-  if (full === image) return [];
   return [
-    `Image=${image} names no registry, so podman may not find it: for Docker Hub, write ${full}`,
-  ];
+    // Unlike Docker, podman has no default registry, and Debian configures none.
+    isPulled &&
+      full !== image &&
+      `Image=${image} names no registry, so podman may not find it: for Docker Hub, write ${full}`,
+    (!isFixed || image.endsWith(':latest')) &&
+      `Image=${image} may be another image on the next machine: write a version, or what "podman image inspect --format '{{index .RepoDigests 0}}' ${image}" prints`,
+  ].filter((warning) => warning !== false);
 }
 
 function containerWarnings(file: UnitFile, name: string): string[] {

@@ -15,16 +15,15 @@ export function restartCountersFor(
   { restarts, perMachine }: RestartCounters,
   machine: string,
 ): MachineRestartCounters {
-  const own = ownCounts(perMachine, machine);
+  const hasOwn = perMachine !== undefined && Object.hasOwn(perMachine, machine);
+  const own = hasOwn ? (perMachine[machine] ?? none) : none;
   return { restarts: restarts + own.restarts, starts: own.starts };
 }
 
 /** Returns whether an assignment has the unit's present counters. */
 export function hasCurrentCounters(unit: RestartCounters, assignment: Assignment): boolean {
-  const own = ownCounts(unit.perMachine, assignment.machine);
-  return (
-    assignment.restarts === unit.restarts + own.restarts && (assignment.starts ?? 0) === own.starts
-  );
+  const { restarts, starts } = restartCountersFor(unit, assignment.machine);
+  return assignment.restarts === restarts && (assignment.starts ?? 0) === starts;
 }
 
 /**
@@ -54,14 +53,6 @@ export function bumpRestartsOnMachines(
   if (counts.size === 0) return { restarts };
   const sorted = [...counts].sort(([a], [b]) => (a < b ? -1 : 1));
   return { restarts, perMachine: Object.fromEntries(sorted) };
-}
-
-function ownCounts(
-  perMachine: RestartCounters['perMachine'],
-  machine: string,
-): MachineRestartCounters {
-  if (perMachine === undefined || !Object.hasOwn(perMachine, machine)) return none;
-  return perMachine[machine] ?? none;
 }
 
 /** Carries over a request to rerun a `Once=yes` job, unless the unit is stopped or changed. */

@@ -60,6 +60,8 @@ function isComparison(operator: string): operator is Comparison {
  */
 export function meetsMetadataTest(test: MetadataCondition, metadata: Metadata): boolean {
   const value = metadataValue(metadata, test.key);
+  if ('limit' in test)
+    return numberForm.test(value ?? '') && comparisons[test.type](Number(value), test.limit);
   switch (test.type) {
     case 'in':
       return value !== undefined && test.values.includes(value);
@@ -69,17 +71,13 @@ export function meetsMetadataTest(test: MetadataCondition, metadata: Metadata): 
       return value !== undefined;
     case 'absent':
       return value === undefined;
-    case '<':
-    case '<=':
-    case '>':
-    case '>=':
-      return numberForm.test(value ?? '') && comparisons[test.type](Number(value), test.limit);
   }
 }
 
 /** Returns the condition as it is written in a unit file. */
 export function formatMetadataTest(test: MetadataCondition): string {
   const { key } = test;
+  if ('limit' in test) return `${key}${test.type}${test.limit}`;
   switch (test.type) {
     case 'in':
       if (test.values.length === 1) return `${key}=${test.values[0]}`;
@@ -91,11 +89,6 @@ export function formatMetadataTest(test: MetadataCondition): string {
       return key;
     case 'absent':
       return `!${key}`;
-    case '<':
-    case '<=':
-    case '>':
-    case '>=':
-      return `${key}${test.type}${test.limit}`;
   }
 }
 

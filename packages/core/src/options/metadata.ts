@@ -51,15 +51,13 @@ export function readMetadataConditions(
  * it makes no sense as a whole.
  */
 function readConditions(value: string): { text: string; condition: Condition | null }[] {
-  const several = splitWords(value);
-  const whole = areConditions(several)
-    ? null
-    : (readCondition(value) ?? parseMetadataPresence(value));
-  const words = whole === null ? several : [];
+  const words = splitWords(value);
+  const whole = readCondition(value) ?? parseMetadataPresence(value);
+  if (whole !== null && !areConditions(words)) return [{ text: value, condition: whole }];
   // A bare word is not taken as a key here, because it is more likely a part of a value.
   const read = words.map((text) => ({ text, condition: readCondition(text) }));
   const isList = read.some(({ condition }) => condition !== null) && !/\sin\s*\(/.test(value);
-  return isList ? read : [{ text: value, condition: whole }];
+  return isList ? read : [{ text: value, condition: null }];
 }
 
 /**

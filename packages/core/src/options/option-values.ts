@@ -51,7 +51,6 @@ export function readUnitListOption(
     options
       .flatMap((option) => optionValues(file, inSection, option))
       .flatMap((line) => line.split(/[\s"]+/))
-      .filter((word) => word !== '')
       .map((word) => expandSpecifiers(quadletUnitName(word) ?? word, name))
       .filter((word) => word !== ''),
   );

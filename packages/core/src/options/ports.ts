@@ -53,10 +53,9 @@ export function parseListenAddress(text: string): Pick<PortClaim, 'port' | 'addr
   const [, ipv6, ipv4, digits = '', scope] = match;
   const port = Number(digits);
   if (port < 1 || port > maxPort) return null;
-  if (ipv6 === undefined && ipv4 === undefined)
-    return scope === undefined ? { port, address: null } : null;
   if (ipv4 !== undefined) return isIpv4(ipv4) ? { port, address: ipv4 } : null;
-  const address = canonicalIpv6(ipv6 ?? '', scope);
+  if (ipv6 === undefined) return scope === undefined ? { port, address: null } : null;
+  const address = canonicalIpv6(ipv6, scope);
   if (address === null) return null;
   // A socket on `::` also accepts IPv4 connections, unless it is configured otherwise.
   return address === '::' ? { port, address: null } : { port, address };

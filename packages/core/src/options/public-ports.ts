@@ -1,5 +1,5 @@
 import { publishesAutoPort } from '../quadlet/auto-port.ts';
-import { unquote } from '../quadlet/stored-text.ts';
+import { unquote, containerOrPodValues } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
@@ -31,8 +31,7 @@ export function firewallPortsOf(name: string, text = ''): FirewallPorts {
   const words = publicPortWords(file, name);
   const isOpen = (claim: PortClaim): boolean =>
     lastFleetLine(file, 'Proxy') !== null || words.some((word) => namesPort(word, claim));
-  const unknown = ['Container', 'Pod']
-    .flatMap((section) => optionValues(file, section, 'PublishPort'))
+  const unknown = containerOrPodValues(file, 'PublishPort')
     .filter((value) => !publishesAutoPort(value) && !/^"?(?:127\.|\[::1\])/.test(value))
     .map((value) => `PublishPort=${expandSpecifiers(unquote(value), name)}`)
     .filter((line) => !ports.some(({ option }) => option === line));

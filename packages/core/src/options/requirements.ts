@@ -362,14 +362,13 @@ function rescheduleWarnings({ isGlobal, isSticky, machineId }: Requirements): st
 
 function machineOfWarnings({ machineOf }: Requirements, name: string): string[] {
   if (parseUnitName(name).isTemplate) return [];
-  return machineOf
-    .filter((peer) => parseMachineOf(peer).type === 'name')
-    .filter((peer) => parseUnitName(peer).isTemplate || withDefaultSuffix(peer) !== peer)
-    .map((peer) =>
-      parseUnitName(peer).isTemplate
-        ? `MachineOf=${peer} names a template, which never runs`
-        : `MachineOf=${peer} has no type: ${withDefaultSuffix(peer)} may be meant`,
-    );
+  return machineOf.flatMap((peer) => {
+    if (parseMachineOf(peer).type !== 'name') return [];
+    if (parseUnitName(peer).isTemplate)
+      return `MachineOf=${peer} names a template, which never runs`;
+    const typed = withDefaultSuffix(peer);
+    return typed === peer ? [] : `MachineOf=${peer} has no type: ${typed} may be meant`;
+  });
 }
 
 function globWarnings({ machineOf, conflicts, replaces }: Requirements): string[] {

@@ -1,5 +1,5 @@
 import { publishesAutoPort } from '../quadlet/auto-port.ts';
-import { unquote } from '../quadlet/stored-text.ts';
+import { unquote, containerOrPodValues } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import {
   parseByteAmount,
@@ -140,21 +140,14 @@ function readReservations(
 ): Map<ResourceKind, ResourceNeed> {
   const found = new Map<ResourceKind, ResourceNeed>();
   for (const [option, { kind, parse, like }] of Object.entries(reservations)) {
-    const text = expanded(lastOption(file, 'X-Fleet', option), name);
-    if (text === null) continue;
+    const written = lastOption(file, 'X-Fleet', option);
+    const text = written && expandSpecifiers(written, name);
+    if (text === null || dependsOnInstance(text, name)) continue;
     const amount = parse(text);
     if (amount !== null) found.set(kind, { kind, amount, option: `${option}=${text}` });
     else problems.push(`${option}=${text} is not an amount, such as ${like}`);
   }
   return found;
-}
-
-/**
- * Expands a value. Null if it is missing, or if it needs an instance and the unit is a template.
- */
-function expanded(text: string | null, name: string): string | null {
-  const value = text === null ? null : expandSpecifiers(text, name);
-  return value === null || dependsOnInstance(value, name) ? null : value;
 }
 
 function dependsOnInstance(value: string, name: string): boolean {
@@ -252,11 +245,20 @@ function readPorts(file: UnitFile, name: string, problems: string[]): PortClaim[
   return [...claims.values()];
 }
 
-/** Reads `PublishPort=`. An unparsable value is only a warning, because podman may accept it. */
+/**
+ * Reads the machine's ports from `PublishPort=[[ADDRESS:][PORT]:]INNER[/PROTOCOL]`. Lines that let
+ * podman or `Ports=auto` choose a port are left out. An unparsable value is only a warning, because
+ * podman may accept it.
+ */
 function readPublished(file: UnitFile, name: string, warnings: string[]): PortClaim[] {
   const claims: PortClaim[] = [];
   const uncounted: string[] = [];
-  for (const { option, range } of publishedPorts(file, name)) {
+  for (const written of containerOrPodValues(file, 'PublishPort')) {
+    const value = expandSpecifiers(unquote(written), name);
+    const [, outer = '', protocol = ''] = /^(.*):[^:/]*(\/\w+)?$/.exec(value) ?? [];
+    if ((publishesAutoPort(written) && hasAutoPort(file)) || /(?:^|:)0?$/.test(outer)) continue;
+    const option = `PublishPort=${value}`;
+    const range = parsePorts(outer + protocol);
     if (range !== null && claims.length + range.last - range.port < maxPorts) {
       claims.push(...claimsOf(range, option));
     } else if (!dependsOnInstance(option, name)) uncounted.push(option);
@@ -338,23 +340,4 @@ function serviceOf(file: UnitFile, name: string): string | null {
   if (type !== 'socket') return null;
   const service = lastOption(file, 'Socket', 'Service');
   return service === null ? `${stem}.service` : expandSpecifiers(service, name);
-}
-
-/**
- * Reads the machine's ports from `PublishPort=[[ADDRESS:][PORT]:]INNER[/PROTOCOL]`. Lines that let
- * podman or `Ports=auto` choose a port are left out. `range` is null if the line cannot be read.
- */
-function publishedPorts(
-  file: UnitFile,
-  name: string,
-): { option: string; range: PortRange | null }[] {
-  return ['Container', 'Pod']
-    .flatMap((section) => optionValues(file, section, 'PublishPort'))
-    .filter((value) => !publishesAutoPort(value) || !hasAutoPort(file))
-    .map((value) => expandSpecifiers(unquote(value), name))
-    .flatMap((value) => {
-      const [, outer = '', protocol = ''] = /^(.*):[^:/]*(\/\w+)?$/.exec(value) ?? [];
-      if (/(?:^|:)0?$/.test(outer)) return [];
-      return { option: `PublishPort=${value}`, range: parsePorts(outer + protocol) };
-    });
 }

@@ -21,13 +21,12 @@ export function readStrategy(
   unit: SurgeTraits & { readonly file: UnitFile; readonly name: string },
 ): { readonly isBlueGreen: boolean; readonly problems: readonly string[] } {
   if (value === null || value === 'rolling') return { isBlueGreen: false, problems: [] };
-  if (value !== 'blue-green') {
-    const problems = [`Strategy=${value} is neither rolling nor blue-green`];
-    return { isBlueGreen: false, problems };
-  }
-  const obstacle = blueGreenObstacle(unit.file, unit.name, unit);
+  const obstacle =
+    value === 'blue-green'
+      ? blueGreenObstacle(unit.file, unit.name, unit)
+      : 'is neither rolling nor blue-green';
   if (obstacle === null) return { isBlueGreen: true, problems: [] };
-  return { isBlueGreen: false, problems: [`Strategy=blue-green ${obstacle}`] };
+  return { isBlueGreen: false, problems: [`Strategy=${value} ${obstacle}`] };
 }
 
 /** Returns why a unit cannot have `Strategy=blue-green`, as a phrase with a remedy, or null. */

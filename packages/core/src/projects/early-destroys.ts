@@ -1,3 +1,4 @@
+import { currentFactsOf } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { movesUnderWay } from '../model/move.ts';
 import type { Handover, HandoverStep, ProjectRevision } from '../model/project.ts';
@@ -6,7 +7,6 @@ import { groupBy } from '../runtime/group-by.ts';
 import { isServing } from '../status/condition.ts';
 import { isMarkedForRollback, rollingUpdateOf } from '../status/failed-change.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
-import type { RequestedCredential } from '../unit-file/named-credentials.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import {
   describeBudgetExcess,
@@ -204,9 +204,8 @@ class Decision implements EarlyDestroyPlan {
 
   /** Reports a credential that a new unit lacks, unless an old unit already runs without it. */
   #unsetCredential({ ends, starts }: HandoverStep): string | null {
-    const { credentials, units } = this.#snapshot;
-    const namedBy = (unit: string): readonly RequestedCredential[] =>
-      unitFactsIn(this.#snapshot, unit, units.get(unit)?.hash ?? '').credentials;
+    const { credentials } = this.#snapshot;
+    const namedBy = (unit: string) => currentFactsOf(this.#snapshot, unit).credentials;
     const inUse = new Set(ends.flatMap(namedBy).map(({ name }) => name));
     for (const unit of starts) {
       const unset = namedBy(unit).find(

@@ -68,6 +68,10 @@ export function referencedQuadlets(file: UnitFile): string[] {
   return [...new Set(names)].filter((name) => /^[\w@%-][\w@%.:-]*$/.test(name));
 }
 
+export function containerOrPodValues(file: UnitFile, option: string): string[] {
+  return ['Container', 'Pod'].flatMap((section) => optionValues(file, section, option));
+}
+
 function valuesOf(file: UnitFile, option: string): string[] {
   return ['Container', 'Pod', 'Volume']
     .flatMap((section) => optionValues(file, section, option))

@@ -1,6 +1,8 @@
 interface Visit {
   readonly node: string;
   readonly successors: Iterator<string>;
+  /** The lowest index among the open nodes that this one is known to reach. */
+  lowest: number;
 }
 
 /**
@@ -14,25 +16,20 @@ export function stronglyConnectedComponents(
 ): string[][] {
   const cycles: string[][] = [];
   const index = new Map<string, number>();
-  const lowest = new Map<string, number>();
   const open: string[] = [];
   const isOpen = new Set<string>();
   const path: Visit[] = [];
   const enter = (node: string): void => {
+    path.push({ node, successors: successorsOf(node)[Symbol.iterator](), lowest: index.size });
     index.set(node, index.size);
-    lowest.set(node, index.size - 1);
     open.push(node);
     isOpen.add(node);
-    path.push({ node, successors: successorsOf(node)[Symbol.iterator]() });
   };
-  const lower = (node: string, to: number): void => {
-    lowest.set(node, Math.min(lowest.get(node) ?? to, to));
-  };
-  const leave = ({ node }: Visit): void => {
-    const low = lowest.get(node) ?? 0;
+  const leave = ({ node, lowest }: Visit): void => {
+    path.pop();
     const parent = path.at(-1);
-    if (parent !== undefined) lower(parent.node, low);
-    if (low !== index.get(node)) return;
+    if (parent !== undefined) parent.lowest = Math.min(parent.lowest, lowest);
+    if (lowest !== index.get(node)) return;
     const members = open.splice(open.lastIndexOf(node));
     for (const member of members) isOpen.delete(member);
     if (members.length > 1) cycles.push(members.sort());
@@ -42,11 +39,10 @@ export function stronglyConnectedComponents(
     enter(root);
     for (let visit = path.at(-1); visit !== undefined; visit = path.at(-1)) {
       const next = visit.successors.next();
-      if (next.done === true) {
-        path.pop();
-        leave(visit);
-      } else if (!index.has(next.value)) enter(next.value);
-      else if (isOpen.has(next.value)) lower(visit.node, index.get(next.value) ?? 0);
+      if (next.done === true) leave(visit);
+      else if (!index.has(next.value)) enter(next.value);
+      else if (isOpen.has(next.value))
+        visit.lowest = Math.min(visit.lowest, index.get(next.value) ?? 0);
     }
   }
   return cycles;

@@ -45,10 +45,8 @@ export function describeUnitProblems(state: UnitState, failures: Attempts | null
     why !== null && !isActive(state) && failures?.isExhausted === true
       ? `given up after ${failures.attempts} further attempts`
       : null;
-  const sick = checkPhrase(state);
-  const phrases = [why, given, describeFlapping(state), sick && `unhealthy: ${sick}`].filter(
-    (each) => each !== null,
-  );
+  const sick = state.check?.status === 'failing' ? healthCheckNote(state) : null;
+  const phrases = [why, given, describeFlapping(state), sick].filter((each) => each !== null);
   return phrases.length === 0 ? null : phrases.join('; ');
 }
 

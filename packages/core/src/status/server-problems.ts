@@ -59,15 +59,12 @@ export const findDownServers: ProblemFinder = (evidence) => {
 
 /** Explains why a server is down. A missing report is no proof, as an older musterd writes none. */
 function whyDown(server: SurveyedServer, { survey, snapshot }: ProblemEvidence): string | null {
-  const { member, address } = server;
-  if (member === null) return runs(server, snapshot) ? null : 'Its musterd does not report.';
+  const { machine, member, address, health } = server;
+  const runs = health !== null || snapshot.machines.has(machine ?? '');
+  if (member === null) return runs ? null : 'Its musterd does not report.';
   if (!isMemberDownOrCutOff(member, survey?.servers ?? [])) return null;
   const how = member.answers ? 'is cut off from the others' : 'does not answer';
   return `Its etcd at ${address} ${how}.`;
-}
-
-function runs({ machine, health }: SurveyedServer, { machines }: ClusterSnapshot): boolean {
-  return health !== null || machines.has(machine ?? '');
 }
 
 function remedyOf(server: SurveyedServer, snapshot: ClusterSnapshot, hasLeader: boolean): string {

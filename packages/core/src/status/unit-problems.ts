@@ -1,3 +1,4 @@
+import { currentFileOf } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { PendingUnit } from '../interfaces/explainer.ts';
 import { formatUnitFailure } from '../model/exit-status.ts';
@@ -7,7 +8,7 @@ import { groupBy } from '../runtime/group-by.ts';
 import type { NonEmptyArray } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
-import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
+import { optionValues } from '../unit-file/parser.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
 import type { ProblemFinder, CopyStateWithCondition } from './finding.ts';
@@ -149,12 +150,11 @@ export const findFailedTimerJobs: ProblemFinder = ({ snapshot, copies, now }) =>
 };
 
 /** Finds units that a move with data has stopped. Only its musterctl starts them again. */
-export const findUnfinishedDataMoves: ProblemFinder = ({ snapshot: { units, files } }) =>
-  [...units.values()].flatMap(({ name, hash, project }) => {
+export const findUnfinishedDataMoves: ProblemFinder = ({ snapshot }) =>
+  [...snapshot.units.values()].flatMap(({ name, project }) => {
     if (!name.startsWith(dataMoveHelperPrefix) || project !== undefined) return [];
-    const file = tryParseUnitFile(files.get(hash));
-    const launched = file === null ? [] : optionValues(file, 'X-Move', 'Launched');
-    const stopped = launched.filter((unit) => units.get(unit)?.desiredState === 'loaded');
+    const launched = optionValues(currentFileOf(snapshot, name), 'X-Move', 'Launched');
+    const stopped = launched.filter((unit) => snapshot.units.get(unit)?.desiredState === 'loaded');
     if (stopped.length === 0) return [];
     return {
       subject: name,

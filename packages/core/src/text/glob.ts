@@ -72,30 +72,18 @@ function parseGlob(pattern: string): Chunk[] | null {
 /** Reads a class like `[a-z]`. `start` is the index after its `[`, `end` the index of its `]`. */
 function parseClass(pattern: string, start: number): { atom: Atom; end: number } | null {
   const isNegated = pattern[start] === '^';
-  let at = isNegated ? start + 1 : start;
+  // A member is a character or a range. Only after a backslash is `-` or `]` a character.
+  const member = /(\\.|[^-\]\\])(?:-(\\.|[^-\]\\]))?/sy;
+  member.lastIndex = isNegated ? start + 1 : start;
   const ranges: (readonly [low: string, high: string])[] = [];
-  while (ranges.length === 0 || pattern[at] !== ']') {
-    const low = parseClassCharacter(pattern, at);
-    if (low === null) return null;
-    const high = pattern[low.next] === '-' ? parseClassCharacter(pattern, low.next + 1) : low;
-    if (high === null) return null;
-    at = high.next;
-    ranges.push([low.character, high.character]);
+  while (ranges.length === 0 || pattern[member.lastIndex] !== ']') {
+    const [, low = '', high = low] = member.exec(pattern) ?? [];
+    if (low === '') return null;
+    ranges.push([low.slice(-1), high.slice(-1)]);
   }
   const atom = (c: string): boolean =>
     isNegated !== ranges.some(([low, high]) => low <= c && c <= high);
-  return { atom, end: at };
-}
-
-function parseClassCharacter(
-  pattern: string,
-  at: number,
-): { character: string; next: number } | null {
-  const first = pattern[at];
-  if (first === undefined || first === '-' || first === ']') return null;
-  if (first !== '\\') return { character: first, next: at + 1 };
-  const quoted = pattern[at + 1];
-  return quoted === undefined ? null : { character: quoted, next: at + 2 };
+  return { atom, end: member.lastIndex };
 }
 
 /**

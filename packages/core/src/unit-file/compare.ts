@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { getOrCreate } from '../runtime/get-or-create.ts';
 import { hasAutoPort } from './auto-port.ts';
 import { hashUnitFile } from './parser.ts';
@@ -52,15 +53,11 @@ export function changedOptions(before: UnitFile, after: UnitFile): ChangedOption
   };
   for (const option of after.options) entryOf(option).after.push(option.value);
   for (const option of before.options) entryOf(option).before.push(option.value);
-  const changed = [...all.values()].filter(hasOtherValues);
+  const changed = [...all.values()].filter((each) => !isDeepStrictEqual(each.before, each.after));
   if (changed.some((each) => each.needsRestart)) return changed;
   const oldOrder = runtimeOptions(before).map(keyOf);
   const moved = runtimeOptions(after).find((option, i) => keyOf(option) !== oldOrder[i]);
   return moved === undefined ? changed : [...changed, entryOf(moved)];
-}
-
-function hasOtherValues({ before, after }: ChangedOption): boolean {
-  return before.length !== after.length || before.some((value, i) => value !== after[i]);
 }
 
 function keyOf({ section, name }: UnitOption): string {

@@ -38,6 +38,7 @@ export function readInstallSection(
   name: string,
   machine: MachineSpecifiers | null,
 ): InstallSection {
+  const specifiers = specifiersOf(name, machine);
   const links = new Map<string, InstallLink>();
   const problems: string[] = [];
   const unsupported: string[] = [];
@@ -49,12 +50,14 @@ export function readInstallSection(
       );
     }
     for (const word of all.slice(0, maxWords)) {
-      const expanded = expand(word, name, machine);
-      if (expanded.type === 'unsupported') {
-        unsupported.push(`${option}=${word} has no effect: ${expanded.specifier} is not supported`);
-      } else if (expanded.type === 'known') {
-        const link = linkFor(option, expanded.text, name);
-        if (typeof link === 'string') problems.push(`${option}=${expanded.text}: ${link}`);
+      const used: readonly string[] = word.match(specifierPattern) ?? [];
+      const unknown = used.find((each) => specifiers[each] === undefined);
+      if (unknown !== undefined) {
+        unsupported.push(`${option}=${word} has no effect: ${unknown} is not supported`);
+      } else if (used.every((each) => specifiers[each] !== null)) {
+        const expanded = word.replace(specifierPattern, (each) => specifiers[each] ?? '');
+        const link = linkFor(option, expanded, name);
+        if (typeof link === 'string') problems.push(`${option}=${expanded}: ${link}`);
         else if (link !== null) links.set(link.path, link);
       }
     }
@@ -95,14 +98,15 @@ function otherOptions(file: UnitFile): string[] {
   ];
 }
 
-type Expanded =
-  | { readonly type: 'known'; readonly text: string }
-  | { readonly type: 'unknown' }
-  | { readonly type: 'unsupported'; readonly specifier: string };
+const specifierPattern = /%.?/gsu;
 
-function expand(word: string, name: string, machine: MachineSpecifiers | null): Expanded {
+/** Returns the values of the supported specifiers. A value is null if it is not known yet. */
+function specifiersOf(
+  name: string,
+  machine: MachineSpecifiers | null,
+): Record<string, string | null> {
   const { stem, prefix, instance, isTemplate } = parseUnitName(name);
-  const specifiers: Readonly<Record<string, string | null>> = {
+  return {
     '%n': isTemplate ? null : name,
     '%N': isTemplate ? null : stem,
     '%p': prefix,
@@ -113,16 +117,6 @@ function expand(word: string, name: string, machine: MachineSpecifiers | null): 
     '%l': machine?.hostname.split('.')[0] ?? null,
     '%m': machine?.machineId ?? null,
   };
-  let isKnown = true;
-  let unsupported: string | null = null;
-  const text = word.replace(/%.?/gsu, (specifier) => {
-    const value = specifiers[specifier];
-    if (value === undefined) unsupported ??= specifier;
-    isKnown &&= value !== null;
-    return value ?? '';
-  });
-  if (unsupported !== null) return { type: 'unsupported', specifier: unsupported };
-  return isKnown ? { type: 'known', text } : { type: 'unknown' };
 }
 
 /** Returns the link to create, an error message as a string, or null if no link is needed. */

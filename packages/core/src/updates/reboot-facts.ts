@@ -6,7 +6,6 @@ import { defaultUpdateGroup, updateGroupMetadataKey } from '../model/update.ts';
 type Records = Pick<ClusterSnapshot, 'settings' | 'updateGroups'>;
 
 /** The fields of a reboot task that are copied from the machine's record. */
-
 export function machineRebootInfo(records: Records, machine: Machine) {
   const { etcdMembers, version, kernel, rebootNeed, nextVersion } = machine.system ?? {};
   const group = updateGroupOf(records, machine);

@@ -1,4 +1,5 @@
 import type { TimeInterval, UpdateGroup } from '../model/update.ts';
+import { tryOrNull } from '../runtime/errors.ts';
 import { parseTimeSpan } from '../text/time-span.ts';
 
 /** A time of the week or of the day in which updates may reboot machines. */
@@ -80,17 +81,14 @@ function parseDays(list: string): Set<number> | null {
 /** Returns a function for the time zone's UTC offset, or null if the zone is unknown. */
 function offsetsOf(timeZone: string): UpdateWindow['offsetAt'] | null {
   if (timeZone === 'UTC') return () => 0;
-  try {
+  return tryOrNull(() => {
     const format = new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
-    return (at) => {
+    return (at: number) => {
       const [, sign = '+', hours = 0, minutes = 0] =
         /GMT(.)(\d\d):(\d\d)/.exec(format.format(at)) ?? [];
       return (sign === '+' ? 1 : -1) * (Number(hours) * 60 + Number(minutes)) * minuteMs;
     };
-  } catch (error) {
-    if (error instanceof RangeError) return null;
-    throw error;
-  }
+  });
 }
 
 interface WindowState {
