@@ -33,7 +33,7 @@ import { discoveryClient } from './discovery-client.ts';
 import { UnreachableError } from './endpoint.ts';
 import { clusterListClient } from './list-client.ts';
 import { machineAdminClient } from './maintenance-client.ts';
-import { sendRequiringSupport, sendWithStopKeyFallback } from './older-daemon.ts';
+import { sendWithStopKeyFallback, unitFilePoster } from './older-daemon.ts';
 import { projectClient } from './project-client.ts';
 import { eventsQueryString, readEvents } from './read-events.ts';
 import type { EventsQuery } from './read-events.ts';
@@ -109,30 +109,28 @@ function clientOver(
   afterResponse?: () => Promise<void>,
 ) {
   let silentSince: number | null = null;
-  const parseResponse = async <T>(text: string): Promise<T> => {
-    const value = parseJsonResponse<T>(transport, text);
+  const request = async <T>(call: HttpRequestSpec): Promise<T> => {
+    const value = parseJsonResponse<T>(transport, await jsonTextOf(transport, call));
     silentSince = readEtcdOutageStart(value) ?? silentSince;
     await afterResponse?.();
     return value;
   };
-  const json: RequestFunctions['json'] = async (method, path, body, signal) => {
-    const text = await jsonTextOf(transport, { method, path, body, silenceMs: timeoutMs, signal });
-    return parseResponse(text);
-  };
-  const longPoll: RequestFunctions['longPoll'] = async (path, revision, signal) => {
+  const json: RequestFunctions['json'] = (method, path, body, signal) =>
+    request({ method, path, body, silenceMs: timeoutMs, signal });
+  const longPoll: RequestFunctions['longPoll'] = (path, revision, signal) => {
     const silenceMs = timeoutMs + (revision === 0 ? 0 : longPollTimeoutMs);
     const query = `${path.includes('?') ? '&' : '?'}newerThan=${revision}`;
-    const call = { method: 'GET', path: `${path}${query}`, silenceMs, signal };
-    return parseResponse(await jsonTextOf(transport, call));
+    return request({ method: 'GET', path: `${path}${query}`, silenceMs, signal });
   };
   const get: RequestFunctions['get'] = (path, signal) => json('GET', path, undefined, signal);
   const calls = { get, json, longPoll };
   const bundles = bundleClient(calls, transport, { timeoutMs, isPeer });
+  const postUnits = unitFilePoster(calls, bundles.bundles);
   return {
     ...tokenAndCertClient(calls),
     ...discoveryClient(calls),
     ...machineAdminClient(calls),
-    ...projectClient(calls, bundles.bundles),
+    ...projectClient(calls, postUnits),
     ...restoreHoldClient(calls),
     ...bundles,
     ...remoteExecClient(calls, transport, timeoutMs),
@@ -172,9 +170,9 @@ function clientOver(
     setNotify: (request: AlertSettingsPatch) =>
       json<AlertSettingsBody>('PATCH', '/v1/notify', request),
     removeNotify: () => json<AlertSettingsBody>('DELETE', '/v1/notify'),
-    testNotify: async () => {
+    testNotify: () => {
       const call = { method: 'POST', path: '/v1/notify/test', silenceMs: timeoutMs + notifyTestMs };
-      return parseResponse<AlertTestResultBody>(await jsonTextOf(transport, call));
+      return request<AlertTestResultBody>(call);
     },
     problems: () => get<ClusterProblemsBody>('/v1/causes'),
     servers: () => get<ServersBody>('/v1/servers'),
@@ -201,11 +199,9 @@ function clientOver(
     planUnits: (request: UnitsDryRunRequest) => json<UnitsDryRunBody>('POST', '/v1/plan', request),
     /** Writes all units, or none of them if one is refused. */
     writeUnits: (requests: readonly UnitWriteRequest[]) =>
-      sendWithStopKeyFallback(requests, (units) => {
-        const write = (guard: object) =>
-          json<UnitsWrittenBody>('POST', '/v1/units', { units, ...guard });
-        return sendRequiringSupport(units, write, calls, bundles.bundles);
-      }),
+      sendWithStopKeyFallback(requests, (units) =>
+        postUnits<UnitsWrittenBody>('/v1/units', { units }),
+      ),
     destroyUnits: (names: readonly string[]) =>
       json<UnitsDestroyedBody>('POST', '/v1/units/destroy', { names }),
     /** Yields lines as the server sends them. The last one is `end` or `error`. */

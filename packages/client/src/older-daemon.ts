@@ -27,36 +27,40 @@ export async function sendWithStopKeyFallback<T>(
 const recentOptions = /^[ \t]*(Backup|DiskMax|PublicPorts|RouteErrorLimit|RouteReuse)\s*=/m;
 
 /**
- * Sends a request that stores unit files. An older musterd would store a file with `[X-Files]`
- * unchecked, and would serve a route without its access rules. Such a request therefore gets a key
- * that an older musterd refuses.
+ * Returns a function that posts a request with unit files. An older musterd would store a file with
+ * `[X-Files]` unchecked, and would serve a route without its access rules. Such a request therefore
+ * gets a key that an older musterd refuses.
  * @param assertKnowsFiles - throws a clearer error if musterd's age caused the refusal
  */
-export async function sendRequiringSupport<T>(
-  units: readonly { readonly file?: string }[],
-  send: (guard: { readonly bringsFiles?: true; readonly hasAccessRules?: true }) => Promise<T>,
-  { get }: Pick<RequestFunctions, 'get'>,
+export function unitFilePoster(
+  { get, json }: RequestFunctions,
   assertKnowsFiles: () => Promise<unknown>,
-): Promise<T> {
-  const bringsFiles = units.some(({ file = '' }) => mayHaveBundles(file));
-  const hasAccessRules = units.some(({ file = '' }) => /^[ \t]*Route(Auth|Allow)\s*=/m.test(file));
+) {
   const assertNotOlder = async (older: RegExp, harm: string): Promise<void> => {
     const { version } = await get<VersionBody>('/v1/version');
     const message = `this musterd has version ${version}, and would ${harm}: upgrade it first`;
     if (older.test(version)) throw new ApiError(409, { error: { code: 'older-version', message } });
   };
-  const [option] = units.flatMap(({ file = '' }) => recentOptions.exec(file)?.[1] ?? []);
-  if (option !== undefined) await assertNotOlder(/^0\.[1-3]\./, `ignore ${option}=`);
-  try {
-    return await send({
-      ...(bringsFiles && { bringsFiles }),
-      ...(hasAccessRules && { hasAccessRules }),
-    });
-  } catch (error) {
-    if (!(error instanceof ApiError) || error.code !== 'invalid-input') throw error;
-    if (bringsFiles) await assertKnowsFiles();
-    if (hasAccessRules)
-      await assertNotOlder(/^0\.[0-2]\./, 'leave a route with RouteAuth= or RouteAllow= open');
-    throw error;
-  }
+  return async <T>(path: string, body: { readonly units?: readonly UnitWriteRequest[] }) => {
+    const { units = [] } = body;
+    const bringsFiles = units.some(({ file = '' }) => mayHaveBundles(file));
+    const hasAccessRules = units.some(({ file = '' }) =>
+      /^[ \t]*Route(Auth|Allow)\s*=/m.test(file),
+    );
+    const [option] = units.flatMap(({ file = '' }) => recentOptions.exec(file)?.[1] ?? []);
+    if (option !== undefined) await assertNotOlder(/^0\.[1-3]\./, `ignore ${option}=`);
+    try {
+      return await json<T>('POST', path, {
+        ...body,
+        ...(bringsFiles && { bringsFiles }),
+        ...(hasAccessRules && { hasAccessRules }),
+      });
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.code !== 'invalid-input') throw error;
+      if (bringsFiles) await assertKnowsFiles();
+      if (hasAccessRules)
+        await assertNotOlder(/^0\.[0-2]\./, 'leave a route with RouteAuth= or RouteAllow= open');
+      throw error;
+    }
+  };
 }

@@ -13,12 +13,12 @@ import type {
 } from '@muster/protocol';
 import { unitPath } from './calls.ts';
 import type { RequestFunctions } from './calls.ts';
-import { sendRequiringSupport } from './older-daemon.ts';
+import type { unitFilePoster } from './older-daemon.ts';
 
 /** The part of `ApiClient` that applies directories of unit files. */
 export function projectClient(
   { get, json, longPoll }: RequestFunctions,
-  assertKnowsFiles: () => Promise<unknown>,
+  postUnits: ReturnType<typeof unitFilePoster>,
 ) {
   const path = (project: string): string => `/v1/projects/${encodeURIComponent(project)}`;
   return {
@@ -27,13 +27,7 @@ export function projectClient(
       json<ProjectPlanBody>('POST', `${path(project)}/plan`, request),
     /** Stores a new revision, unless there is nothing to do. Does not wait for its rollout. */
     applyProject: (project: string, request: ProjectApplyRequest) =>
-      sendRequiringSupport(
-        request.units ?? [],
-        (guard) =>
-          json<ProjectAppliedBody>('POST', `${path(project)}/revisions`, { ...request, ...guard }),
-        { get },
-        assertKnowsFiles,
-      ),
+      postUnits<ProjectAppliedBody>(`${path(project)}/revisions`, request),
     projects: () => get<ProjectsBody>('/v1/projects'),
     /** @param afterRevision - the response is at least as new as this revision of etcd */
     rollout: (project: string, afterRevision = 0) =>

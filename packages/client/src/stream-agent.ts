@@ -33,8 +33,6 @@ const idleMs = 3000;
 export class DialerHttpAgent {
   /** The agent for node:http. This class wraps it, so that this file need not load that module. */
   readonly http = new Agent({ keepAlive: true });
-  readonly #dial: () => Connection;
-  readonly #secure: (stream: Connection) => Connection;
   readonly #idle = new Map<Duplex, NodeJS.Timeout>();
   #failure: Error | null = null;
   readonly #turns = new Mutex();
@@ -42,15 +40,24 @@ export class DialerHttpAgent {
   /** @param secure - adds TLS to a stream, or returns the stream itself */
   constructor(dial: () => Connection, secure: (stream: Connection) => Connection) {
     const reuseSocket = this.http.reuseSocket.bind(this.http);
-    this.http.createConnection = () => this.#createConnection();
-    this.http.keepSocketAlive = (stream) => this.#keepAlive(stream);
+    this.http.createConnection = () => {
+      const bytes = dial();
+      this.#failure = null;
+      bytes.on('error', (error) => (this.#failure = error));
+      const stream = secure(bytes);
+      stream.once('close', () => this.#endIdle(stream));
+      return stream;
+    };
+    // Replaces Node's own method, which calls methods of net.Socket that other streams lack.
+    this.http.keepSocketAlive = (stream) => {
+      this.#idle.set(stream, setTimeout(() => stream.destroy(), idleMs).unref());
+      return true;
+    };
     this.http.reuseSocket = (stream, request) => {
       this.#endIdle(stream);
       // This removes the listeners of an idle connection, which would close it in Node 22 and later.
       reuseSocket(stream, request);
     };
-    this.#dial = dial;
-    this.#secure = secure;
   }
 
   /**
@@ -64,21 +71,6 @@ export class DialerHttpAgent {
   /** Waits until earlier requests are complete, then runs this one to the end of its response. */
   inTurn<T>(run: () => Promise<T>): Promise<T> {
     return this.#turns.run(run);
-  }
-
-  #createConnection(): Duplex {
-    const bytes = this.#dial();
-    this.#failure = null;
-    bytes.on('error', (error) => (this.#failure = error));
-    const stream = this.#secure(bytes);
-    stream.once('close', () => this.#endIdle(stream));
-    return stream;
-  }
-
-  // Replaces Node's own method, which calls methods of net.Socket that other streams lack.
-  #keepAlive(stream: Duplex): boolean {
-    this.#idle.set(stream, setTimeout(() => stream.destroy(), idleMs).unref());
-    return true;
   }
 
   #endIdle(stream: Duplex): void {

@@ -51,7 +51,9 @@ export interface TransportOptions extends Destination {
   /** The value of the header `Muster-User`, or null to omit the header. */
   readonly user: string | null;
   /** Set if the caller has limited itself to a deployer's rights with `--as-deployer`. */
-  readonly deployer?: { readonly project: string; readonly confirmedEndpoints: Set<string> };
+  readonly asDeployer: string | undefined;
+  /** The endpoints that are known to honour `asDeployer`. */
+  readonly confirmedEndpoints: Set<string>;
   /** If not null, it is called with one log line for each response. */
   readonly trace: ((text: string) => void) | null;
   /** Opens and reuses the connections. If null, each request opens a socket of its own. */
@@ -84,12 +86,8 @@ export interface HttpRequestSpec {
 /** @throws {BadEndpointError} */
 export function createTransport(options: ApiClientOptions): TransportOptions {
   const { user = null, trace = null, fallback, dialer, asDeployer, pool } = options;
-  const limited =
-    asDeployer === undefined
-      ? {}
-      : { deployer: { project: asDeployer, confirmedEndpoints: new Set<string>() } };
-  const destination = destinationOf(options);
-  const direct = { ...destination, ...limited, user, trace, fallback, pool, agent: null };
+  const caller = { user, asDeployer, confirmedEndpoints: new Set<string>() };
+  const direct = { ...destinationOf(options), ...caller, trace, fallback, pool, agent: null };
   if (dialer === undefined) return direct;
   const endpoint = { ...direct.endpoint, shown: `${direct.endpoint.shown} ${dialer.via}` };
   const agent = createAgent(dialer, endpoint, direct.tls);
@@ -166,7 +164,7 @@ export async function getViaLocalSocket(
 ): Promise<{ readonly status: number; readonly text: string } | null> {
   const { endpoint, fallback, others, agent, trace, user } = options;
   if (endpoint.type !== 'unix' || others.length > 0 || agent !== null) return null;
-  if (options.deployer !== undefined) return null;
+  if (options.asDeployer !== undefined) return null;
   const { socketPath } = endpoint;
   const request = { socketPath, path, headers: callerHeaders(user), silenceMs };
   if (method !== 'GET' || signal !== undefined || !isPlainAsciiRequest(request)) return null;
@@ -224,24 +222,22 @@ async function sendChecked(
   call: HttpRequestSpec,
   limitMs: number | null,
 ): Promise<IncomingMessage> {
-  if (current.deployer === undefined) return sendOnce(current, call, limitMs);
+  if (current.asDeployer === undefined) return sendOnce(current, call, limitMs);
   // Another request may change the destination while this one waits.
   const options = { ...current };
-  const { deployer, endpoint } = current;
-  if (!deployer.confirmedEndpoints.has(endpoint.shown)) {
+  const { asDeployer, confirmedEndpoints, endpoint } = current;
+  if (!confirmedEndpoints.has(endpoint.shown)) {
     const silenceMs = call.responseMs ?? call.silenceMs;
     const question = { method: 'GET', path: '/v1/version', silenceMs, signal: call.signal };
     const response = await sendOnce(options, question, limitMs);
     if (response.statusCode !== 200) return response;
     const pieces: Uint8Array[] = [];
     for await (const piece of readResponseBody(options, response)) pieces.push(piece);
-    if (
-      tryOrNull(() => JSON.parse(Buffer.concat(pieces).toString()).project) !== deployer.project
-    ) {
+    if (tryOrNull(() => JSON.parse(Buffer.concat(pieces).toString()).project) !== asDeployer) {
       const message = `the musterd at ${endpoint.shown} would ignore --as-deployer, so nothing was sent: upgrade it`;
       throw new ApiError(409, { error: { code: 'older-version', message } });
     }
-    deployer.confirmedEndpoints.add(endpoint.shown);
+    confirmedEndpoints.add(endpoint.shown);
   }
   return sendOnce(options, call, limitMs);
 }
@@ -363,7 +359,7 @@ function open({ endpoint, agent }: TransportOptions, options: RequestOptions): C
 }
 
 function requestOptions(
-  { endpoint, user, tls, agent, pool, deployer }: TransportOptions,
+  { endpoint, user, tls, agent, pool, asDeployer }: TransportOptions,
   { method, path, signal, acceptEncoding, upload, upgrade, usesPool }: HttpRequestSpec,
   body: Buffer | null,
 ): RequestOptions & { servername?: string } {
@@ -381,7 +377,7 @@ function requestOptions(
     ...(signal === undefined ? {} : { signal }),
     headers: {
       ...callerHeaders(user),
-      ...(deployer === undefined ? {} : { 'Muster-Deployer': deployer.project }),
+      ...(asDeployer === undefined ? {} : { 'Muster-Deployer': asDeployer }),
       ...(acceptEncoding === undefined ? {} : { 'Accept-Encoding': acceptEncoding }),
       ...(upload === undefined ? {} : uploadHeaders),
       ...(upgrade === undefined ? {} : { Connection: 'Upgrade', Upgrade: upgrade }),
