@@ -8,6 +8,7 @@ import {
   nullable,
   objectList,
   optionalBoolean,
+  optionalObject,
   optionalString,
   optionalStringList,
   stringList,
@@ -99,7 +100,8 @@ export const credentialValueResponse = namedObject('CredentialValue', {
   value,
 });
 
-const proxyLoading = Type.Object(
+const proxyLoading = optionalObject(
+  'Only for a secret of the proxy, which loads it without a restart, even with `restart: false`.',
   {
     valueRevision: uint({ description: 'The etcd revision at which the value was set.' }),
     unused: nullable(Type.String({ description: 'For people: why no proxy loads it now.' })),
@@ -113,10 +115,6 @@ const proxyLoading = Type.Object(
         reason: nullable(reason),
       }),
     ),
-  },
-  {
-    description:
-      'Only for a secret of the proxy, which loads it without a restart, even with `restart: false`.',
   },
 );
 
@@ -132,5 +130,5 @@ export const credentialRestartsResponse = snapshotResponse('CredentialRestarts',
     minReadyMs: Type.Number({ description: 'How long it has to stay up to count as working.' }),
   }),
   rollback: optionalString('Why the secret was rolled back.'),
-  proxy: Type.Optional(proxyLoading),
+  proxy: proxyLoading,
 });

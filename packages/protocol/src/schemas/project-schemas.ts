@@ -213,26 +213,23 @@ export const projectsResponse = snapshotResponse('Projects', {
   projects: Type.Array(Type.Object(rollout)),
 });
 
-const failure = Type.Object(
-  {
-    machine,
-    invocationId: nullableString(
-      'The failed run, for `invocation` of the journal. null: it is not known.',
-    ),
-    code: optionalString(
-      'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished`, `companion` or `errors`. A later version may have others.',
-    ),
-    isStored: optionalTrue('The failure stops the update until it is retried.'),
-    rollback: optionalObject(
-      'The state of its rollback to the last healthy version, if there is one.',
-      {
-        state: enumOf(['changing', 'done', 'failed']),
-        reason: nullable(reason),
-      },
-    ),
-  },
-  { description: 'Only if the state is `failed`.' },
-);
+const failure = optionalObject('Only if the state is `failed`.', {
+  machine,
+  invocationId: nullableString(
+    'The failed run, for `invocation` of the journal. null: it is not known.',
+  ),
+  code: optionalString(
+    'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished`, `companion` or `errors`. A later version may have others.',
+  ),
+  isStored: optionalTrue('The failure stops the update until it is retried.'),
+  rollback: optionalObject(
+    'The state of its rollback to the last healthy version, if there is one.',
+    {
+      state: enumOf(['changing', 'done', 'failed']),
+      reason: nullable(reason),
+    },
+  ),
+});
 
 export const rolloutResponse = snapshotResponse('Rollout', {
   ...rollout,
@@ -257,7 +254,7 @@ export const rolloutResponse = snapshotResponse('Rollout', {
     }),
     machines: Type.Array(machine, { description: 'Where it is, or where it has failed.' }),
     reason: nullable(reason),
-    failure: Type.Optional(failure),
+    failure,
     hasLastGoodFile: optionalTrue(
       'The update has failed, and the unit runs its last healthy version.',
     ),

@@ -54,14 +54,11 @@ const keptCredential = Type.Object({
   isInBackup: Type.Boolean(),
 });
 
-const revocations = Type.Object(
-  {
-    carried: stringList('The names that the restore has revoked again.'),
-    reported: stringList('The names that are revoked according to workers only, and so were not.'),
-    isComplete: Type.Boolean({ description: 'Whether a server knew the revocations.' }),
-  },
-  { description: 'During the pause: the revocations since the backup.' },
-);
+const revocations = optionalObject('During the pause: the revocations since the backup.', {
+  carried: stringList('The names that the restore has revoked again.'),
+  reported: stringList('The names that are revoked according to workers only, and so were not.'),
+  isComplete: Type.Boolean({ description: 'Whether a server knew the revocations.' }),
+});
 
 export const restoreStatusResponse = snapshotResponse('Restore', {
   restore: nullableObject('null: muster has never restored this cluster.', {
@@ -90,7 +87,7 @@ export const restoreStatusResponse = snapshotResponse('Restore', {
   jobs: optionalStringList(
     'During the pause: the jobs with `Once=yes` whose last run is forgotten.',
   ),
-  revocations: Type.Optional(revocations),
+  revocations,
   credentials: optionalList(
     keptCredential,
     'The secrets that are newer on machines than in the backup.',

@@ -86,8 +86,7 @@ const proxy = namedObject('Proxy', {
     Type.Object({ unit: Type.String(), machine, port: uint() }),
     'Instances that are up, but to which this machine cannot connect.',
   ),
-  unprobed: optionalList(
-    Type.String(),
+  unprobed: optionalStringList(
     'Instances that are up, and to which this machine has yet to test the connection.',
   ),
   notes: stringList('For people: why it is not up or current.'),

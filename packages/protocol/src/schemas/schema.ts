@@ -29,9 +29,6 @@ export interface ValidationMessages {
   readonly keyFault?: (key: string) => string;
 }
 
-/** The largest array that a request may contain. */
-const maxItems = maxUnitsPerRequest;
-
 Type.TypeRegistry.Set<{ readonly enum: readonly unknown[] }>('Words', (schema, value) =>
   schema.enum.includes(value),
 );
@@ -104,5 +101,5 @@ export function boundedRequestArray<S extends Type.TSchema>(
   items: S,
   options: Type.ArrayOptions & ValidationMessages = {},
 ): Type.TArray<S> {
-  return Type.Array(items, { ...options, maxItems });
+  return Type.Array(items, { ...options, maxItems: maxUnitsPerRequest });
 }

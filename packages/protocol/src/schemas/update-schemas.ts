@@ -10,6 +10,7 @@ import {
   objectList,
   optionalBoolean,
   optionalList,
+  optionalObject,
   optionalString,
   strictObject,
   stringList,
@@ -18,7 +19,8 @@ import {
 
 /** The schemas for reboots, and for the groups of machines that reboot for OS updates. */
 
-const outdatedResponse = Type.Object(
+const outdatedResponse = optionalObject(
+  'What still runs a program or library that was replaced on its machine.',
   {
     units: objectList('Sorted by name.', {
       name: Type.String({ description: 'A unit, or the template of one or more instances.' }),
@@ -33,7 +35,6 @@ const outdatedResponse = Type.Object(
       error: nullableString('Why it could not examine all its units.'),
     }),
   },
-  { description: 'What still runs a program or library that was replaced on its machine.' },
 );
 
 const keyRules = {
@@ -139,25 +140,22 @@ const packageRollout = Type.Object({
   ),
 });
 
-const machinePackages = Type.Object(
-  {
-    state: enumOf(packageStates, {
-      description:
-        '`unavailable`: it has no packages from the last freeze. `booted`: it has installed them and rebooted.',
+const machinePackages = optionalObject('Present if its group has `install`.', {
+  state: enumOf(packageStates, {
+    description:
+      '`unavailable`: it has no packages from the last freeze. `booted`: it has installed them and rebooted.',
+  }),
+  changes: Type.Array(
+    Type.Object({
+      name: Type.String(),
+      from: nullableString('null: it is a new dependency.'),
+      to: Type.String(),
+      isSecurity: Type.Boolean(),
     }),
-    changes: Type.Array(
-      Type.Object({
-        name: Type.String(),
-        from: nullableString('null: it is a new dependency.'),
-        to: Type.String(),
-        isSecurity: Type.Boolean(),
-      }),
-    ),
-    keptBack: stringList('Packages that are held, or whose update would remove others.'),
-    error: nullableString('Why the download or the installation has failed.'),
-  },
-  { description: 'Present if its group has `install`.' },
-);
+  ),
+  keptBack: stringList('Packages that are held, or whose update would remove others.'),
+  error: nullableString('Why the download or the installation has failed.'),
+});
 
 export const osUpdatesResponse = snapshotResponse('Updates', {
   groups: Type.Array(group, { description: 'The groups whose updates are on. Sorted.' }),
@@ -185,7 +183,7 @@ export const osUpdatesResponse = snapshotResponse('Updates', {
         description: 'Stops the group until the machine has passed its check.',
       }),
       ailment: optionalString('If it did not become healthy: the `why` that `problem` quotes.'),
-      packages: Type.Optional(machinePackages),
+      packages: machinePackages,
     },
   ),
   absent: optionalList(
@@ -196,7 +194,7 @@ export const osUpdatesResponse = snapshotResponse('Updates', {
     }),
     'The other unreachable machines, which may or may not need a reboot. Sorted by ID.',
   ),
-  outdated: Type.Optional(outdatedResponse),
+  outdated: outdatedResponse,
 });
 
 export const rebootBegunResponse = namedObject('RebootBegun', {
