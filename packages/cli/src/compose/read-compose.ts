@@ -1,8 +1,8 @@
 import { basename, resolve } from 'node:path';
 import { projectNamePattern } from '@muster/core';
 import { UsageError } from '../args/errors.ts';
-import { compareByCodeUnit } from '../directory/file-names.ts';
 import { parseProjectSettings } from '../directory/parse-settings.ts';
+import { compareLocations } from '../directory/problems.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';
 import { unitsOfGeneratedFiles } from '../directory/read-directory.ts';
 import type { ParsedUnitDirectory } from '../directory/read-directory.ts';
@@ -45,10 +45,6 @@ export function readComposeDirectory(
   for (const { override: path } of layers)
     if (path !== undefined && !layers.some(({ files }) => files.includes(path)))
       findings.warn({ path, line: 1 }, 'it is not read unless you name it, or its directory');
-  const sorted = (found: ReadonlyMap<string, DirectoryProblem>): DirectoryProblem[] =>
-    [...found.values()].sort(
-      (a, b) => compareByCodeUnit(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0),
-    );
   return {
     project: name,
     ...(environment !== undefined && { environment }),
@@ -57,8 +53,8 @@ export function readComposeDirectory(
       readComposeDirectory(layers.slice(0, count), { ...options, project: name }),
     isNameGuessed,
     translation,
-    problems: sorted(findings.problems),
-    warnings: sorted(findings.warnings),
+    problems: [...findings.problems.values()].sort(compareLocations),
+    warnings: [...findings.warnings.values()].sort(compareLocations),
   };
 }
 

@@ -52,7 +52,15 @@ export function createCommandContext(program: Command, given: Invocation): Comma
     };
     const { tunnel: host } = options;
     const through = host && { dialer: openRoutes([{ host }], 'with-command').dialer };
-    return createApiClient({ ...clientOptions(options, given, openRoutes), ...through }, readNames);
+    const target = chooseApiTarget(options, given, openRoutes);
+    const trace = (text: string) => terminal.printError(`DEBUG ${target.endpoint}: ${text}`);
+    const settings = {
+      user: userName(given.environment),
+      ...(options.asDeployer !== undefined && { asDeployer: options.asDeployer }),
+      ...(options.timeout !== undefined && { timeoutMs: options.timeout * 1000 }),
+      ...(options.debug === true && { trace }),
+    };
+    return createApiClient({ ...target, ...settings, ...through }, readNames);
   };
   return {
     ...given,
@@ -70,27 +78,7 @@ export function createCommandContext(program: Command, given: Invocation): Comma
       connected = null;
     },
     connect: (options) =>
-      options
-        ? open(optionsOf(program, options.isBrief))
-        : (connected ??= open(optionsOf(program))),
-  };
-}
-
-function clientOptions(
-  options: GlobalOptions,
-  given: Invocation,
-  open: TunnelOpener,
-): ApiClientOptions {
-  const { terminal, environment } = given;
-  const target = chooseApiTarget(options, given, open);
-  return {
-    ...target,
-    user: userName(environment),
-    ...(options.asDeployer === undefined ? {} : { asDeployer: options.asDeployer }),
-    ...(options.timeout === undefined ? {} : { timeoutMs: options.timeout * 1000 }),
-    ...(options.debug === true
-      ? { trace: (text) => terminal.printError(`DEBUG ${target.endpoint}: ${text}`) }
-      : {}),
+      options ? open(optionsOf(program, true)) : (connected ??= open(optionsOf(program))),
   };
 }
 

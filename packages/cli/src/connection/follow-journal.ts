@@ -85,16 +85,14 @@ async function showUntilEnd(
   const holder = isFixed ? undefined : query.machine;
   const show = async (): Promise<Ended> => {
     let hasBegun = false;
-    const until = (): number | null => (hasBegun ? performance.now() : null);
     const onBegin = (): void => void (hasBegun = true);
     try {
       for await (const piece of client.journal(unit, { ...query, onBegin }, both)) {
         await terminal.write(piece);
       }
-      const why = new UnreachableError(`the journal of ${unit} ended`);
-      return { type: 'broken', until: until(), why };
+      throw new UnreachableError(`the journal of ${unit} ended`);
     } catch (why) {
-      return { type: 'broken', until: until(), why };
+      return { type: 'broken', until: hasBegun ? performance.now() : null, why };
     }
   };
   const shown = show();

@@ -129,11 +129,9 @@ function hostKeyArguments({ strictHostKeyChecking, knownHostsFile }: SshOptions)
  * does not pass these options on to a jump host.
  */
 function proxyCommand(tunnel: SshDestination, options: SshOptions): string {
-  const words = [...sshHostArguments(tunnel, options), '-W', '\0', '--', tunnel.host];
-  const shown = words.map((word) =>
-    word === '\0' ? "'[%h]:%p'" : shellQuote(word).replaceAll('%', '%%'),
-  );
-  return `ssh ${shown.join(' ')}`;
+  const quote = (word: string): string => shellQuote(word).replaceAll('%', '%%');
+  const own = sshHostArguments(tunnel, options).map(quote);
+  return ['ssh', ...own, '-W', "'[%h]:%p'", '--', quote(tunnel.host)].join(' ');
 }
 
 /** Quotes a word for any shell. */

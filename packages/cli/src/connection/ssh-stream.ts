@@ -94,13 +94,7 @@ export class SshStream extends Duplex {
     child.once('error', (error: NodeJS.ErrnoException) => {
       this.destroy(new Error(error.code === 'ENOENT' ? noProgram : error.message));
     });
-    this.#awaitEnd(child);
-    for (const piece of this.#unanswered ?? []) child.stdin.write(piece);
-    return child;
-  }
-
-  /** Ends the stream when ssh exits rather than at EOF, because only then is its status known. */
-  #awaitEnd(child: SshProcess): void {
+    // The stream ends when ssh exits rather than at EOF, because only then is its status known.
     let timer: NodeJS.Timeout | undefined;
     child.once('exit', () => {
       timer = setTimeout(() => child.stderr.destroy(), stderrWaitMs);
@@ -109,6 +103,8 @@ export class SshStream extends Duplex {
       clearTimeout(timer);
       this.#end(status);
     });
+    for (const piece of this.#unanswered ?? []) child.stdin.write(piece);
+    return child;
   }
 
   #touch(): void {

@@ -221,8 +221,8 @@ class DataMove {
     await writeDataMoveRecord(this.#client, this.#helper, this.#record, true);
     this.#say(`Stopping ${units.join(', ')}`);
     // Sockets and timers stop first, or they could start their services again.
-    await this.#setState(units.filter(isTriggerUnit), 'loaded');
-    const revision = await this.#setState(units, 'loaded');
+    await this.#stop(units.filter(isTriggerUnit));
+    const revision = await this.#stop(units);
     const stops = units.map((unit) => this.#client.stopRuns(unit, this.#record.from));
     const [failed] = (await Promise.all(stops)).flatMap((each) => each.failed);
     if (failed === undefined) return revision;
@@ -329,9 +329,9 @@ class DataMove {
     return waitForMove(this.#client, name, { revision, timeout, terminal: this.#context.terminal });
   }
 
-  async #setState(units: readonly string[], state: 'loaded' | 'launched'): Promise<number> {
-    const revision = await writeUnitState(this.#client, units, state);
-    await this.#awaitState(units, state, revision);
+  async #stop(units: readonly string[]): Promise<number> {
+    const revision = await writeUnitState(this.#client, units, 'loaded');
+    await this.#awaitState(units, 'loaded', revision);
     return revision;
   }
 

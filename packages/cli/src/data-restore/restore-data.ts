@@ -12,7 +12,7 @@ import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { formatByteSize } from '../output/plain-text.ts';
 import { ageText } from '../output/time-text.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { runInterruptibly } from '../progress/until-interrupted.ts';
 import { dataHelperName, readDataRestoreRecord, writeDataRestoreRecord } from './helper-unit.ts';
 import type { DataRestoreRecord } from './helper-unit.ts';
 import { chooseSnapshot, parseSnapshots } from './snapshots.ts';
@@ -198,7 +198,7 @@ class DataRestore {
   }
 
   async #download({ id }: DataSnapshot, directories: readonly RestoredDirectory[]): Promise<void> {
-    const isInterrupted = await untilInterrupted(async (signal) => {
+    await runInterruptibly(async (signal) => {
       for (const { saved, path, bytes } of directories) {
         this.#say(`Downloading ${path} to ${this.#runner.hostname}`);
         const progress = new TransferProgress(this.#context.terminal);
@@ -210,7 +210,6 @@ class DataRestore {
           .finally(() => progress.close());
       }
     });
-    if (isInterrupted) throw new InterruptedError('interrupted');
   }
 
   /** Unloads the units, because only then can their pins change without the old machine. */

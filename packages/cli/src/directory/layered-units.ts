@@ -6,6 +6,7 @@ import {
   quadletTypeOf,
   templateOf,
   templateOrName,
+  getOrCreate,
 } from '@muster/core';
 import {
   compareByCodeUnit,
@@ -62,9 +63,7 @@ export function resolveLayeredUnits(
   const lists = new Map<string, readonly string[]>();
   const dropInsOf = (name: string): readonly string[] => {
     const owner = layers.some(({ dropIns }) => dropIns.has(name)) ? name : templateOrName(name);
-    const list = lists.get(owner) ?? dropInsFor(owner, layers);
-    lists.set(owner, list);
-    return list;
+    return getOrCreate(lists, owner, () => dropInsFor(owner, layers));
   };
   return [...names].sort(compareByCodeUnit).flatMap((name) => {
     const file = fileFor(name, files);

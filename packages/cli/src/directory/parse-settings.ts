@@ -33,6 +33,11 @@ export interface MusterYamlUnitEntry {
 export const environmentNamePattern = /^[a-z][a-z0-9]{0,19}$/;
 export const environmentNameRule = 'up to 20 of a-z and 0-9, beginning with a letter';
 
+const nameRules = {
+  project: [projectNamePattern, 'a project has 1 to 63 of the characters a-z, 0-9 and -'],
+  environment: [environmentNamePattern, `an environment has ${environmentNameRule}`],
+} as const;
+
 /** Limits the size of muster.yaml. An entry such as `web@: 3` counts as three words. */
 const maxWords = 150_000;
 
@@ -86,8 +91,8 @@ class SettingsParser {
       return { project, units };
     }
     for (const { key, value, place } of this.#pairs(this.#document.contents, 'project: shop')) {
-      if (key === 'project') project = this.#project(value, place);
-      else if (key === 'environment') environment = this.#environment(value, place);
+      if (key === 'project') project = this.#name(value, place, key);
+      else if (key === 'environment') environment = this.#name(value, place, key);
       else if (key === 'units') units = this.#units(value);
       else
         this.#refuse(
@@ -98,19 +103,10 @@ class SettingsParser {
     return { project, units, ...(environment !== null && { environment }) };
   }
 
-  #environment(value: unknown, place: FileLocation): string | null {
+  #name(value: unknown, place: FileLocation, key: keyof typeof nameRules): string | null {
+    const [pattern, rule] = nameRules[key];
     const name = this.#text(value) ?? '';
-    if (environmentNamePattern.test(name)) return name;
-    return this.#refuse(place, `the name of an environment has ${environmentNameRule}`);
-  }
-
-  #project(value: unknown, place: FileLocation): string | null {
-    const name = this.#text(value) ?? '';
-    if (projectNamePattern.test(name)) return name;
-    return this.#refuse(
-      place,
-      'the name of a project has 1 to 63 of the characters a-z, 0-9 and -',
-    );
+    return pattern.test(name) ? name : this.#refuse(place, `the name of ${rule}`);
   }
 
   #units(node: unknown): Map<string, MusterYamlUnitEntry> {

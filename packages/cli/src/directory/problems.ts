@@ -1,10 +1,15 @@
 import { CommandFailedError } from '../args/errors.ts';
+import { compareByCodeUnit } from './file-names.ts';
 
 /** A position in a file. */
 export interface FileLocation {
   readonly path: string;
   /** The line, counted from 1, or null for the whole file. */
   readonly line: number | null;
+}
+
+export function compareLocations(a: FileLocation, b: FileLocation): number {
+  return compareByCodeUnit(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0);
 }
 
 /** A reason why directories cannot be applied. */

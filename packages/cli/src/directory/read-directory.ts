@@ -28,8 +28,7 @@ import type { DirectoryReadContext } from './list-layer.ts';
 import { mergeDropInOptions } from './merge-options.ts';
 import type { OptionWithLocation } from './merge-options.ts';
 import { parseProjectSettings } from './parse-settings.ts';
-import type { ProjectSettings } from './parse-settings.ts';
-import { DirectoryError, DirectorySizeError } from './problems.ts';
+import { DirectoryError, DirectorySizeError, compareLocations } from './problems.ts';
 import type { DirectoryProblem, ProblemCallback } from './problems.ts';
 import { isVolumeOrNetwork, quadletPlaceholderOptions } from './quadlet-files.ts';
 import { readTextOrReport } from './read-text.ts';
@@ -99,18 +98,16 @@ function inspect(
   const report: ProblemCallback = (problem) => void problems.push(problem);
   const reading = { tree, report, followsAllLinks };
   const layers = paths.map((path) => listDirectoryLayer(path, reading));
-  const settings: ProjectSettings[] = [];
-  for (const { settings: path } of layers) {
-    if (path === null) continue;
-    settings.push(parseProjectSettings(path, readTextOrReport(tree, path, report) ?? '', report));
-  }
+  const settings = layers
+    .flatMap((layer) => layer.settings ?? [])
+    .map((path) => parseProjectSettings(path, readTextOrReport(tree, path, report) ?? '', report));
   const merged = readUnits(resolveLayeredUnits(layers, settings, report), reading);
   const units = describeUnits(embedNamedFiles(merged), report);
   if (units.length === 0 && problems.length === 0) {
     const message = `there is no unit file, or all are taken away by links to /dev/null${subdirectoryHint(paths, tree)}`;
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
   }
-  problems.sort((a, b) => compareByCodeUnit(a.path, b.path) || (a.line ?? 0) - (b.line ?? 0));
+  problems.sort(compareLocations);
   const project = settings.findLast((each) => each.project !== null)?.project ?? null;
   const environment = settings.findLast((each) => each.environment !== undefined)?.environment;
   return { project, units, problems, ...(environment !== undefined && { environment }) };

@@ -1,5 +1,4 @@
 import { escapeControls, pluralize } from '@muster/core';
-import type { ManifestEntry } from '@muster/core/files';
 import { excerptAroundDifference, shorten, formatByteSize } from '../output/plain-text.ts';
 import type { FileChange, BundleChange, BundleComparison } from './compare-bundles.ts';
 
@@ -60,12 +59,9 @@ function listOf({ files }: BundleComparison, isFull: boolean): string[] {
 }
 
 function notesOf(file: FileChange): string[] {
-  return [...contentNote(file.after), ...modeNote(file)];
-}
-
-function contentNote(entry: ManifestEntry | null): string[] {
-  if (entry?.type === 'file') return [formatByteSize(entry.size)];
-  return entry?.type === 'link' ? [`-> ${entry.target}`] : [];
+  const { after } = file;
+  if (after?.type === 'file') return [formatByteSize(after.size), ...modeNote(file)];
+  return after?.type === 'link' ? [`-> ${after.target}`] : [];
 }
 
 function modeNote({ before, after }: FileChange): string[] {

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { createHash } from 'node:crypto';
+import { hash } from 'node:crypto';
 import { structuredPatch } from 'diff';
 import type { ApiClient } from '@muster/client';
 import { selectedFiles, buildSelection } from '@muster/core/files';
@@ -123,7 +123,7 @@ async function unpack(
   const contents = new Map<string, Buffer>();
   for (const { path, size, sha256 } of files) {
     const content = rest.subarray(0, size);
-    if (createHash('sha256').update(content).digest('hex') !== sha256) return new Map();
+    if (hash('sha256', content) !== sha256) return new Map();
     contents.set(path, content);
     rest = rest.subarray(size);
   }

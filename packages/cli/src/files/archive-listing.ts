@@ -4,7 +4,7 @@ import { formatBytes } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
 import type { FileSourceEntry, FileSourceListing } from './listing.ts';
-import { FileSourceError } from './local-bundle.ts';
+import { FileSourceError, tooLargeError } from './local-bundle.ts';
 import { parseArchive, unsupportedArchiveError } from './parse-archive.ts';
 import type { ByteChunks } from './parse-archive.ts';
 import { exceededBundleLimit } from './read-bundle.ts';
@@ -151,8 +151,7 @@ class Members {
       this.#nameBytes > bundleLimits.manifestBytes
         ? `${formatBytes(bundleLimits.manifestBytes)} of names`
         : exceededBundleLimit(this.#entries, this.#bytes);
-    if (limit !== null)
-      throw new FileSourceError(`${this.#label} has more than ${limit}: divide it`);
+    if (limit !== null) throw tooLargeError(this.#label, limit);
   }
 
   #pathOf(name: string): string {

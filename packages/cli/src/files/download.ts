@@ -6,7 +6,7 @@ import { bundleLimits } from '@muster/core/files';
 import { looksExecutable } from './content-checks.ts';
 import { emptySourceEntry } from './listing.ts';
 import type { FileSourceListing } from './listing.ts';
-import { FileSourceError } from './local-bundle.ts';
+import { FileSourceError, tooLargeError } from './local-bundle.ts';
 import type { SpoolFile } from './spool.ts';
 import type { TransferProgress } from './transfer-progress.ts';
 
@@ -55,9 +55,7 @@ export async function download(
   try {
     for await (const piece of child.stdout as AsyncIterable<Buffer>) {
       if (spool.size - offset + piece.length > bundleLimits.bytes) {
-        throw new FileSourceError(
-          `${label} has more than ${formatBytes(bundleLimits.bytes)}: divide it`,
-        );
+        throw tooLargeError(label, formatBytes(bundleLimits.bytes));
       }
       hash.update(piece);
       spool.append(piece);

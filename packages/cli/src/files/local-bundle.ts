@@ -38,6 +38,10 @@ export class MissingSourceError extends FileSourceError {
   override readonly name = 'MissingSourceError';
 }
 
+export function tooLargeError(label: string, limit: string): FileSourceError {
+  return new FileSourceError(`${label} has more than ${limit}: divide it`);
+}
+
 /** Joins a source's label and a path in its bundle for messages, as in `../dist/bin/web`. */
 export function displayPath(label: string, path: string): string {
   return path === '' ? label : `${label.replace(/\/+$/, '')}/${path}`;

@@ -2,9 +2,9 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { Parser } from 'tar/parse';
 import type { ReadEntry } from 'tar/read-entry';
-import { formatBytes } from '@muster/core';
+import { formatBytes, errorCodeOf } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
-import { FileSourceError } from './local-bundle.ts';
+import { FileSourceError, tooLargeError } from './local-bundle.ts';
 
 export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
@@ -82,16 +82,14 @@ export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Prom
       if (format !== undefined) refuse(`is packed with ${format}, not as tar or tar.gz`);
       bytes += piece.length;
       if (bytes > maxArchiveBytes) {
-        throw new FileSourceError(
-          `${label} has more than ${formatBytes(bundleLimits.bytes)}: divide it`,
-        );
+        throw tooLargeError(label, formatBytes(bundleLimits.bytes));
       }
       // Keep reading after the end of the tar data, because the gzip checksum comes last.
       if (!seen.end) parser.write(piece);
       onProgress(bytes);
     }
   } catch (error) {
-    throw String(Reflect.get(Object(error), 'code')).startsWith('Z_')
+    throw errorCodeOf(error).startsWith('Z_')
       ? new FileSourceError(`${label} is damaged or cut off: pack it again`)
       : error;
   }

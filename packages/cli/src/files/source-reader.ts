@@ -3,7 +3,7 @@ import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { templateOrName } from '@muster/core';
+import { templateOrName, getOrCreate } from '@muster/core';
 import { downloadKey, makeManifest, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource } from '@muster/core/files';
 import type { BundlesBody } from '@muster/protocol';
@@ -161,14 +161,13 @@ export class FileSourceReader {
   }
 
   #once(key: string, read: (warn: Warn) => Promise<LocalBundle>): Promise<ReadSource> {
-    const warnings: string[] = [];
-    const result =
-      this.#read.get(key) ??
-      read((text) => void warnings.push(text))
-        .then((bundle) => ({ bundle, warnings }))
-        .finally(() => this.#progress.close());
-    this.#read.set(key, result);
-    return result;
+    return getOrCreate(this.#read, key, async () => {
+      const warnings: string[] = [];
+      const bundle = await read((text) => warnings.push(text)).finally(() =>
+        this.#progress.close(),
+      );
+      return { bundle, warnings };
+    });
   }
 
   async #readListing(

@@ -1,20 +1,19 @@
 import { escapeControls } from '@muster/core';
 import type { Terminal } from '../output/terminal.ts';
 
+type ProgressTerminal = Pick<Terminal, 'isLive' | 'progress' | 'printError'>;
+
 const liveMs = 100;
 const logMs = 10_000;
 
 /** Shows the progress of a transfer: in place on a terminal, and otherwise as periodic lines. */
 export class TransferProgress {
-  readonly #terminal: Pick<Terminal, 'isLive' | 'progress' | 'printError'>;
+  readonly #terminal: ProgressTerminal;
   readonly #signal: AbortSignal | undefined;
   #shownAt = Date.now();
   #loggedAt = Date.now();
 
-  constructor(
-    terminal: Pick<Terminal, 'isLive' | 'progress' | 'printError'>,
-    signal?: AbortSignal,
-  ) {
+  constructor(terminal: ProgressTerminal, signal?: AbortSignal) {
     this.#terminal = terminal;
     this.#signal = signal;
   }

@@ -11,7 +11,7 @@ import {
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header } from 'tar/header';
-import { version } from '@muster/core';
+import { version, getOrCreate } from '@muster/core';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import { describeFsError } from '../args/file-problem.ts';
 import type { Host } from './ssh-host.ts';
@@ -74,11 +74,7 @@ export function ownPackage(scratch: string, say: (line: string) => void): Packag
   return {
     version: version.replace('-', '~'),
     architectures: ['amd64', 'arm64'],
-    filesFor: (architecture) => {
-      const found = files.get(architecture) ?? gather(architecture);
-      files.set(architecture, found);
-      return found;
-    },
+    filesFor: (architecture) => getOrCreate(files, architecture, () => gather(architecture)),
   };
 }
 

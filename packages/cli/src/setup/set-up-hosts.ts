@@ -222,23 +222,20 @@ function planLines({ hosts, first, address, source }: Setup): string[] {
 async function installEverywhere({ context, options, source, hosts, step }: Setup): Promise<void> {
   const mirror = context.environment['DEBIAN_MIRROR'] ?? '';
   const how = { version: source.version, mirror, takesDebianEtcd: options.debianEtcd === true };
-  const install = (plan: PlannedHost, files: ReadonlyMap<string, Buffer>): Promise<void> =>
-    installOn(plan.host, plan, { ...how, files }, step);
   // An upgrade that has failed comes first, so that a second run does not take it to the next host.
   const due = hosts
     .toSorted((a, b) => Number(b.isUpgrading) - Number(a.isUpgrading))
     .filter(({ installsMuster, packages }) => installsMuster || packages.length > 0)
-    .map((plan) => ({
-      plan,
-      files: plan.installsMuster ? source.filesFor(plan.architecture) : new Map(),
-    }));
-  for (const { plan, files } of due) if (plan.member !== null) await install(plan, files);
+    .map((plan) => {
+      const files = plan.installsMuster ? source.filesFor(plan.architecture) : new Map();
+      return { plan, install: () => installOn(plan.host, plan, { ...how, files }, step) };
+    });
+  for (const { plan, install } of due) if (plan.member !== null) await install();
   const failures: string[] = [];
   await forEachLimited(
     due.filter(({ plan }) => plan.member === null),
     8,
-    ({ plan, files }) =>
-      install(plan, files).catch((error: unknown) => void failures.push(messageOf(error))),
+    ({ install }) => install().catch((error: unknown) => void failures.push(messageOf(error))),
   );
   if (failures.length > 0) throw new CommandFailedError(failures.join('\n'));
 }

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { formatBytes } from '@muster/core';
+import { formatBytes, getOrCreate } from '@muster/core';
 import type { DirectoryEntry, FileSystemReader, LinkTarget } from '../directory/file-tree.ts';
 import type { Git } from './git.ts';
 
@@ -128,8 +128,7 @@ export class GitCommitFiles implements FileSystemReader {
     if (size > maxBytes) throw new Error(`larger than ${formatBytes(maxBytes)}`);
     if (!this.#blobs.has(id)) {
       const home = parent?.path.endsWith('.d') === true ? parent.parent : parent;
-      const small = this.#unfetched.get(home) ?? smallFilesNear(home);
-      this.#unfetched.set(home, small);
+      const small = getOrCreate(this.#unfetched, home, () => smallFilesNear(home));
       const ids = new Set([id, ...small.splice(0, nearby.files).map((each) => each.id)]);
       for (const [each, content] of this.#git.blobs(ids)) this.#blobs.set(each, content);
     }

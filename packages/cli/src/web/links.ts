@@ -1,4 +1,4 @@
-import { createHash, randomBytes } from 'node:crypto';
+import { hash, randomBytes } from 'node:crypto';
 
 const linkLifeMs = 5 * 60_000;
 
@@ -18,29 +18,25 @@ export class LoginLinks {
 
   create(): string {
     const link = newSecret();
-    this.#links.set(hashOf(link), this.#now() + linkLifeMs);
+    this.#links.set(hash('sha256', link), this.#now() + linkLifeMs);
     return link;
   }
 
   /** Redeems a link for a session token. Returns null if it is unknown, used or expired. */
   exchange(link: string): string | null {
-    const expires = this.#links.get(hashOf(link));
-    this.#links.delete(hashOf(link));
+    const expires = this.#links.get(hash('sha256', link));
+    this.#links.delete(hash('sha256', link));
     if (expires === undefined || this.#now() >= expires) return null;
     const token = newSecret();
-    this.#tokens.add(hashOf(`Bearer ${token}`));
+    this.#tokens.add(hash('sha256', `Bearer ${token}`));
     return token;
   }
 
   admits(authorization = ''): boolean {
-    return this.#tokens.has(hashOf(authorization));
+    return this.#tokens.has(hash('sha256', authorization));
   }
 }
 
 function newSecret(): string {
   return randomBytes(32).toString('base64url');
-}
-
-function hashOf(secret: string): string {
-  return createHash('sha256').update(secret).digest('hex');
 }
