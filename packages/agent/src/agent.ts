@@ -38,7 +38,7 @@ import type { KeptUnitFileCollector } from './outages/kept-files.ts';
 import { planOfflineUnitStart } from './outages/offline-start.ts';
 import type { AssignmentReader, OfflineStart } from './outages/offline-start.ts';
 import { clearFencedMarks, SelfFencing } from './outages/self-fencing.ts';
-import { withBundleAwareProber } from './prepare/placed-unit.ts';
+import { bundleAwareProber } from './prepare/placed-unit.ts';
 import { PrerequisiteFetcher } from './prepare/preparations.ts';
 import type { Provider } from './prepare/provider.ts';
 import { createProviders } from './prepare/providers.ts';
@@ -183,8 +183,8 @@ export class Agent {
       options.firewall?.changed();
       unsettle();
     });
-    const prober = this.#ports.resolving(options.prober);
-    this.#health = new UnitHealthMonitor(withBundleAwareProber({ ...options, prober }), unsettle);
+    const prober = bundleAwareProber(this.#ports.resolving(options.prober), options);
+    this.#health = new UnitHealthMonitor({ ...options, prober }, unsettle);
     this.leaving = new ClientDrainController(options, this.#health, unsettle);
     this.#states = new UnitStateTracker(options, this.#health);
     this.#publisher = new UnitStatePublisher(options, this.#states, this.#health);
@@ -383,12 +383,9 @@ export class Agent {
       this.#loop.kick();
       return null;
     }
-    const facts = {
-      isStopping,
-      isLeaseValid: this.#isLeaseValid(),
-      fenced: new Set(fenced.keys()),
-    };
-    if (facts.isLeaseValid && fenced.size > 0) {
+    const isLeaseValid = this.#isLeaseValid();
+    const facts = { isStopping, isLeaseValid, fenced: new Set(fenced.keys()) };
+    if (isLeaseValid && fenced.size > 0) {
       // Units that were up at the start of the pass may have been fenced since, so list them again.
       await clearFencedMarks(systemd, fenced, indexUnitsByName(await systemd.listUnits()));
     }

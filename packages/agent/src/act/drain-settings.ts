@@ -1,4 +1,4 @@
-import { expandSpecifiers, unitFactsOf, reachablePorts } from '@muster/core';
+import { expandSpecifiers, unitFactsOf, reachablePorts, getOrCreate } from '@muster/core';
 import type { Log } from '@muster/core';
 import { autoPort } from '@muster/core/routes';
 import type { Route } from '@muster/core/routes';
@@ -94,10 +94,7 @@ export class DrainSettingsCache {
   }
 
   #parse(unit: string, text: string): Reading {
-    const key = `${unit} ${text}`;
-    const reading = this.#readings.get(key) ?? readFile(unit, text);
-    this.#readings.set(key, reading);
-    return reading;
+    return getOrCreate(this.#readings, `${unit} ${text}`, () => readFile(unit, text));
   }
 }
 

@@ -1,4 +1,4 @@
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError, getOrCreate } from '@muster/core';
 import {
   indexEntriesByPath,
   hasSpecifier,
@@ -30,11 +30,8 @@ export async function checkFileMounts(
   const { file, layout } = placed;
   // Index bundles lazily: one can have 200,000 entries, and most units need only its root.
   const known = new Map<string, BundleEntriesByPath>();
-  const entriesAt = (place: string): BundleEntriesByPath => {
-    const entries = known.get(place) ?? indexEntriesByPath(manifests.get(place)?.entries ?? []);
-    known.set(place, entries);
-    return entries;
-  };
+  const entriesAt: EntryLookup = (place) =>
+    getOrCreate(known, place, () => indexEntriesByPath(manifests.get(place)?.entries ?? []));
   const problem =
     mountLayoutProblems(file, layout, host?.ownDirectories ?? [])[0] ??
     hostPathProblems(placed, entriesAt)[0] ??

@@ -135,13 +135,10 @@ function plainPath(path: string): string {
   );
 }
 
-/** Wraps `options.prober` so that check commands see the `Files=` of the checked version. */
-export function withBundleAwareProber<T extends BundleMountOptions & { readonly prober: Prober }>(
-  options: T,
-): T {
-  const { prober } = options;
+/** Wraps a prober so that check commands see the `Files=` of the checked version. */
+export function bundleAwareProber(prober: Prober, options: BundleMountOptions): Prober {
   const texts = new WeakMap<AbortSignal, { stored: string; placed: string }>();
-  const placing: Prober = {
+  return {
     probe: async (request, signal) => {
       const { unit, text: stored, probe } = request;
       if (probe.type !== 'exec' || bundlesNamedIn(stored).length === 0)
@@ -157,5 +154,4 @@ export function withBundleAwareProber<T extends BundleMountOptions & { readonly 
       return prober.probe({ ...request, text: known.placed }, signal);
     },
   };
-  return { ...options, prober: placing };
 }
