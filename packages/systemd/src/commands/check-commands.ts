@@ -11,7 +11,7 @@ import {
   SystemdUnavailableError,
   withTimeout,
 } from '@muster/core';
-import type { ClockAndLog, ProcessExit } from '@muster/core';
+import type { ClockAndLog, ProbeRequest, ProcessExit } from '@muster/core';
 import { asString } from '../dbus/dbus-values.ts';
 import { jobRemovedMatchRule, ManagerCalls } from '../dbus/manager-calls.ts';
 import { healthCheckUnitPrefix } from '../dbus/unit-names.ts';
@@ -29,11 +29,9 @@ export interface CheckCommandOptions extends ManagerContext, ClockAndLog {
   readonly directory: string;
 }
 
-interface CommandRequest {
-  readonly unit: string;
-  readonly text: string;
+interface CommandRequest extends Pick<ProbeRequest, 'unit' | 'text' | 'timeoutMs'> {
+  /** The command line, in the syntax of `ExecStart=`. */
   readonly command: string;
-  readonly timeoutMs: number;
 }
 
 /** How a check's command ended. `refused` means that systemd could not start it. */
@@ -163,7 +161,7 @@ export class CheckCommandRunner {
   }
 
   async #write(copy: Copy, request: CommandRequest, signal: AbortSignal): Promise<void> {
-    const { unit, text, command, timeoutMs } = request;
+    const { unit, text, timeoutMs } = request;
     if (copy.written?.text === text && copy.written.timeoutMs >= timeoutMs) return;
     const read = async (property: string): Promise<string> =>
       asString(await this.#connect().property(unit, serviceInterface, property));
@@ -171,9 +169,8 @@ export class CheckCommandRunner {
     signal.throwIfAborted();
     const file = parseUnitFile(addPortEnvFile(unit, text, this.#options.directory));
     const original = { unit, file, user, slice };
-    const limitMs = timeoutMs + graceMs;
     const path = join(this.#unitDirectory, copy.name);
-    const service = checkServiceText(original, { command, output: copy.socket, limitMs });
+    const service = checkServiceText(original, request, copy.socket);
     replaceFile(path, service, { temporary: `${path}.tmp`, mode: 0o644 });
     copy.written = request;
   }
@@ -203,15 +200,6 @@ export class CheckCommandRunner {
   }
 }
 
-interface CheckCommand {
-  /** The command line, in the syntax of `ExecStart=`. */
-  readonly command: string;
-  /** The path of the socket that receives the output. */
-  readonly output: string;
-  /** systemd ends the command after this time, even if musterd has died. */
-  readonly limitMs: number;
-}
-
 const anyEnd = [
   ...Array.from({ length: 255 }, (_, i) => i + 1),
   ...'HUP INT QUIT ILL ABRT BUS FPE KILL SEGV PIPE ALRM TERM SYS'.split(' ').map((s) => `SIG${s}`),
@@ -221,10 +209,12 @@ const anyEnd = [
  * Returns the text of the oneshot that runs the command of a check. For systemd the oneshot
  * succeeds however the command ends, so that the host does not count as degraded. The prefix `-`
  * would do that too, but it turns a missing program into the status 0. Pure.
+ * @param output - the path of the socket that receives the output
  */
 function checkServiceText(
   original: OriginalService,
-  { command, output, limitMs }: CheckCommand,
+  { command, timeoutMs }: CommandRequest,
+  output: string,
 ): string {
   // Of several commands, systemd has to stop at the first one that fails.
   const isList = /\s;\s/.test(command.replace(/"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*'/g, ''));
@@ -239,7 +229,8 @@ function checkServiceText(
       Type: 'oneshot',
       ExecStart: command.replace(/^([@:+!]*)-/, '$1'),
       ...(isList ? {} : { SuccessExitStatus: anyEnd }),
-      TimeoutStartSec: `${limitMs}ms`,
+      // systemd ends the command after this time, even if musterd has died.
+      TimeoutStartSec: `${timeoutMs + graceMs}ms`,
       KillSignal: 'SIGKILL',
       StandardOutput: `file:${escapeSpecifiers(output)}`,
       StandardError: 'inherit',

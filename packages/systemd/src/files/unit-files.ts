@@ -64,7 +64,6 @@ export class ManagedUnitFiles {
   readonly #machine: MachineSpecifiers;
   readonly #guardDirectory: string;
   #lastStampMs = 0;
-  #temporaries = 0;
 
   /**
    * @param guardDirectory - the directory of the lease guard's files
@@ -171,8 +170,7 @@ export class ManagedUnitFiles {
 
   remove(name: string): void {
     this.#links.removeExcept(name, []);
-    const hash = this.#hashAt(name);
-    if (hash === undefined || hash === null) return;
+    if (typeof this.#hashAt(name) !== 'string') return;
     unlinkSync(join(this.directory, name));
     this.#known.delete(name);
     this.#bound.delete(name);
@@ -186,8 +184,7 @@ export class ManagedUnitFiles {
 
   /** Whether muster has a file for the unit that does not bind it to the lease. */
   isUnbound(name: string): boolean {
-    const hash = this.#hashAt(name);
-    return hash !== undefined && hash !== null && !this.#bound.has(name);
+    return typeof this.#hashAt(name) === 'string' && !this.#bound.has(name);
   }
 
   /**
@@ -293,8 +290,7 @@ export class ManagedUnitFiles {
   }
 
   #replace(path: string, content: string): void {
-    this.#temporaries += 1;
-    const temporary = `${this.directory}/${temporaryPrefix}${process.pid}-${this.#temporaries}`;
+    const temporary = `${this.directory}/${temporaryPrefix}${process.pid}`;
     replaceFile(path, content, { temporary, mode: 0o644 });
   }
 

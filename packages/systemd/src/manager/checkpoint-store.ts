@@ -30,7 +30,6 @@ export class FileCheckpointStore implements CheckpointStore {
   readonly #options: CheckpointStoreOptions;
   /** Units whose file this process has written with `paddedBytes`. */
   readonly #padded = new Set<string>();
-  #temporaries = 0;
   #isPrepared = false;
 
   constructor(options: CheckpointStoreOptions) {
@@ -72,8 +71,7 @@ export class FileCheckpointStore implements CheckpointStore {
     const fits = Buffer.byteLength(text) === paddedBytes;
     // The checkpoint before a job gets a new file, so that nothing is started while /run is full.
     if (pending === null && fits && this.#padded.has(unit) && overwrite(path, text)) return;
-    this.#temporaries += 1;
-    const temporary = `${directory}/${temporaryPrefix}${process.pid}-${this.#temporaries}`;
+    const temporary = `${directory}/${temporaryPrefix}${process.pid}`;
     replaceFile(path, text, { temporary, mode: 0o600 });
     if (fits) this.#padded.add(unit);
     else this.#padded.delete(unit);

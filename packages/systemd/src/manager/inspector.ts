@@ -89,20 +89,15 @@ function parseCounter(text: string): number | null {
 /** Parses the output of `systemctl show`: one block for each unit, separated by blank lines. */
 function parseUse(text: string): UnitUsage[] {
   return text.split('\n\n').flatMap((block) => {
-    const values = new Map<string, string>();
-    for (const line of block.split('\n')) {
-      const equals = line.indexOf('=');
-      values.set(line.slice(0, equals), line.slice(equals + 1));
-    }
-    const unit = values.get('Id');
-    if (unit === undefined || unit === '') return [];
-    const numberOf = (property: (typeof usedProperties)[number]): number | null =>
-      parseCounter(values.get(property) ?? '');
+    const valueOf = (property: (typeof usedProperties)[number]): string =>
+      new RegExp(`^${property}=(.*)`, 'm').exec(block)?.[1] ?? '';
+    const unit = valueOf('Id');
+    if (unit === '') return [];
     return {
       unit,
-      memoryBytes: numberOf('MemoryCurrent'),
-      cpuNs: numberOf('CPUUsageNSec'),
-      tasks: numberOf('TasksCurrent'),
+      memoryBytes: parseCounter(valueOf('MemoryCurrent')),
+      cpuNs: parseCounter(valueOf('CPUUsageNSec')),
+      tasks: parseCounter(valueOf('TasksCurrent')),
     };
   });
 }

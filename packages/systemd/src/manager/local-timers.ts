@@ -131,11 +131,7 @@ export class LocalTimers implements SystemdTimers {
     this.#flushing.add(name);
     try {
       const file = await open(this.#path(name));
-      try {
-        await file.sync();
-      } finally {
-        await file.close();
-      }
+      await file.sync().finally(() => file.close());
     } catch (err) {
       this.#options.log.debug({ unit: name, err }, 'stamp file not flushed');
     }

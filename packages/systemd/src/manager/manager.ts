@@ -330,17 +330,13 @@ class LocalSystemd implements Systemd {
 
   #reload(): Promise<void> {
     this.#nextReload = null;
-    this.#reloading = this.#reloadAndRecord().finally(() => {
+    const reloadEnded = this.#units.reloadBegins();
+    const reloaded = this.#calls.reload().then(reloadEnded);
+    this.#reloading = reloaded.finally(() => {
       this.#reloading = null;
       this.#list.invalidate();
     });
     return this.#reloading;
-  }
-
-  async #reloadAndRecord(): Promise<void> {
-    const reloadEnded = this.#units.reloadBegins();
-    await this.#calls.reload();
-    reloadEnded();
   }
 
   async #readHostDirectories(): Promise<readonly string[]> {
