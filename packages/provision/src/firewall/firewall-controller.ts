@@ -1,9 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
-import { messageOf, Mutex, portsConflict, ReconcileLoop, snapshotOrNull } from '@muster/core';
+import { messageOf, Mutex, portsConflict, ReconcileLoop } from '@muster/core';
 import type { ClockAndLog, Machine } from '@muster/core';
 import { ports as musterPorts } from '@muster/host';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
+import { isStoreCurrent } from '../names/current-store.ts';
 import { openFirewallHost, readOwnAddresses } from './firewall-host.ts';
 import type { FirewallHost } from './firewall-host.ts';
 import { FirewallPolicySource } from './policy-source.ts';
@@ -201,10 +202,7 @@ export function createFirewallController(
     settings: registry.firewall,
     machines: registry.machines,
     followHolders: () => registry.access.follow(),
-    isStoreCurrent: () => {
-      const snapshot = snapshotOrNull(registry.agent);
-      return snapshot !== null && snapshot.isOnHold !== true;
-    },
+    isStoreCurrent: () => isStoreCurrent(registry),
     isStoreReachable: () => registry.contact.unbrokenSince() !== null,
     hasEtcd: membership.role === 'server' && membership.etcd === null,
     stateDirectory: config.state,

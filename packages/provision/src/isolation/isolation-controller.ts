@@ -1,8 +1,9 @@
-import { messageOf, Mutex, ReconcileLoop, snapshotOrNull } from '@muster/core';
+import { messageOf, Mutex, ReconcileLoop } from '@muster/core';
 import type { Log } from '@muster/core';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
+import { isStoreCurrent, onStoreCurrentChange } from '../names/current-store.ts';
 import { InotifyWatches } from '../names/watches.ts';
 import { IsolationError, openIsolationFirewall } from './nftables.ts';
 import type { IsolationFirewall } from './nftables.ts';
@@ -194,27 +195,19 @@ export function createIsolationController(
 ): IsolationController | null {
   const { config, registry, metrics, clock, log } = context;
   if (config.membership === undefined || config.agent.manager !== 'system') return null;
-  const isStoreCurrent = (): boolean => {
-    const snapshot = snapshotOrNull(registry.agent);
-    return snapshot !== null && snapshot.isOnHold !== true;
-  };
   const { limits, machines, contact } = registry;
   const controller = new IsolationController({
     limits,
     machines,
     contact,
     revision: () => registry.revision(),
-    isStoreCurrent,
+    isStoreCurrent: () => isStoreCurrent(registry),
     clock,
     stateDirectory: config.state,
     firewall: openIsolationFirewall(),
     onRefusals: metrics.connectionsRefused,
     log: log.child({ component: 'isolation' }),
   });
-  let wasCurrent = false;
-  registry.agent.onChange(() => {
-    if (wasCurrent !== isStoreCurrent()) controller.changed();
-    wasCurrent = isStoreCurrent();
-  });
+  onStoreCurrentChange(registry, () => controller.changed());
   return controller;
 }

@@ -1,14 +1,9 @@
-import {
-  hostsFileLines,
-  MusterError,
-  ReconcileLoop,
-  snapshotOrNull,
-  StoreUnavailableError,
-} from '@muster/core';
+import { hostsFileLines, MusterError, ReconcileLoop, StoreUnavailableError } from '@muster/core';
 import type { ClockAndLog } from '@muster/core';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
+import { isStoreCurrent, onStoreCurrentChange } from './current-store.ts';
 import { HostsFile } from './hosts-file.ts';
 import { InotifyWatches } from './watches.ts';
 import { podmanRunDirectory, bundleRootHostsPath, updateHostsFiles } from './write-names.ts';
@@ -151,17 +146,13 @@ export function createHostsFileController(
   updateMachine: MachineRecordUpdater,
 ): HostsFileController {
   const { config, running, registry, metrics, clock, log } = context;
-  // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.
-  const mayWriteNames = (): boolean => {
-    const snapshot = snapshotOrNull(registry.agent);
-    return snapshot !== null && snapshot.isOnHold !== true;
-  };
   const controller = new HostsFileController({
     path: () => running.config.machine.hosts,
     run: podmanRunDirectory(config),
     rootHosts: bundleRootHostsPath(config),
     lines: () => {
-      if (!mayWriteNames())
+      // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.
+      if (!isStoreCurrent(registry))
         throw new StoreUnavailableError('the names of the cluster are not known yet');
       return hostsFileLines(registry.addresses.snapshot().records.values());
     },
@@ -173,10 +164,6 @@ export function createHostsFileController(
     log: log.child({ component: 'names' }),
   });
   registry.addresses.onChange(() => controller.changed());
-  let wasAllowed = false;
-  registry.agent.onChange(() => {
-    if (wasAllowed !== mayWriteNames()) controller.changed();
-    wasAllowed = mayWriteNames();
-  });
+  onStoreCurrentChange(registry, () => controller.changed());
   return controller;
 }
