@@ -69,16 +69,12 @@ export class ConflictIndex {
     return hostSets;
   }
 
-  unitAdded(host: Host, unit: UnitSpec): void {
-    for (const use of this.#index.matching(unit.name)) addCount(use.matched, host, 1);
-    for (const glob of unit.conflicts) addCount(this.#ownersOf(glob), host, 1);
-  }
-
-  unitRemoved(host: Host, unit: UnitSpec): void {
-    for (const use of this.#index.matching(unit.name)) addCount(use.matched, host, -1);
+  /** Has to be called when a unit is added to a host or removed from it. */
+  countUnit(host: Host, unit: UnitSpec, by: 1 | -1): void {
+    for (const use of this.#index.matching(unit.name)) addCount(use.matched, host, by);
     for (const glob of unit.conflicts) {
       const owners = this.#ownersOf(glob);
-      addCount(owners, host, -1);
+      addCount(owners, host, by);
       if (owners.size === 0 && glob.literal !== null) this.#ownersByName.delete(glob.literal);
     }
   }

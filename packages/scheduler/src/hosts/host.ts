@@ -8,8 +8,8 @@ import type { UnitSpec } from './unit-spec.ts';
  * host also registers how to undo each of them.
  */
 export interface HostChangeListener {
-  unitAdded(host: Host, unit: UnitSpec): void;
-  unitRemoved(host: Host, unit: UnitSpec): void;
+  /** Is called with 1 after a unit was added to the host, and with -1 after it was removed. */
+  countUnit(host: Host, unit: UnitSpec, by: 1 | -1): void;
   resourcesChanged(host: Host): void;
   readonly isTentative: boolean;
   onRollback(undo: () => void): void;
@@ -44,8 +44,6 @@ export interface Host {
   readonly terminating: Map<string, UnitSpec | null>;
   /** The units of `terminating` that have `Conflicts=`. */
   readonly terminatingWithConflicts: Map<string, UnitSpec>;
-  /** The unit counts per group across all hosts. They are notified of every change. */
-  readonly groupCounts: Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'>;
   readonly hostResources: HostResources;
 }
 
@@ -119,16 +117,14 @@ function add(host: Host, unit: UnitSpec): void {
   host.placed.set(unit.name, unit);
   if (unit.conflicts.length > 0) host.withConflicts.set(unit.name, unit);
   allocate(host.hostResources, 'placed', unit);
-  host.index.unitAdded(host, unit);
-  host.groupCounts.unitAdded(host, unit);
+  host.index.countUnit(host, unit, 1);
 }
 
 function remove(host: Host, unit: UnitSpec): void {
   host.placed.delete(unit.name);
   host.withConflicts.delete(unit.name);
   deallocate(host.hostResources, 'placed', unit.name);
-  host.index.unitRemoved(host, unit);
-  host.groupCounts.unitRemoved(host, unit);
+  host.index.countUnit(host, unit, -1);
 }
 
 function setTerminating(host: Host, name: string, unit: UnitSpec | null): void {
@@ -143,15 +139,11 @@ function setTerminating(host: Host, name: string, unit: UnitSpec | null): void {
 /** The writable view of a host, which only the incremental model uses. */
 export type MutableHost = { -readonly [Field in keyof Host]: Host[Field] };
 
-export function emptyHost(
-  machine: Machine,
-  { index, groupCounts }: Pick<Host, 'index' | 'groupCounts'>,
-): MutableHost {
+export function emptyHost(machine: Machine, index: HostChangeListener): MutableHost {
   return {
     id: machine.id,
     machine,
     index,
-    groupCounts,
     rank: -1,
     metadata: {},
     maintenance: null,

@@ -43,14 +43,15 @@ test('updated counts equal counts from scratch', () => {
   });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
-      const { hosts, specs, groupCounts, index, ...rest } = model();
+      const { hosts, specs, index, ...rest } = model();
+      const { groupCounts } = index;
       for (const { unit, machine, isAdded, isChecked } of steps) {
         const host = hosts.get(machine);
         const spec = specs.get(unit);
         if (host === undefined || spec === undefined) throw new Error('it is not there');
         if (isAdded) addUnit(host, spec);
         else removeUnit(host, unit);
-        const all = { hosts, specs, groupCounts, index, ...rest };
+        const all = { hosts, specs, index, ...rest };
         if (!isChecked) continue;
         expect(resultsOf(groupCounts, all)).toEqual(
           resultsOf(new UnitsPerHostByGroup(hosts, index), all),
@@ -63,7 +64,8 @@ test('updated counts equal counts from scratch', () => {
 });
 
 test('counts are correct for more patterns than the cache holds', () => {
-  const { hosts, specs, groupCounts } = model();
+  const { hosts, specs, index } = model();
+  const { groupCounts } = index;
   const [host] = hosts.values();
   const spec = specs.get('web@1.service');
   if (host === undefined || spec === undefined) throw new Error('it is not there');

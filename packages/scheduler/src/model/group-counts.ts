@@ -1,7 +1,6 @@
 import { compileGlob, metadataValue, templateOf, getOrCreate } from '@muster/core';
 import type { Glob } from '@muster/core';
-import type { UnitSpec } from '../hosts/unit-spec.ts';
-import type { Host, HostChangeListener } from '../hosts/host.ts';
+import type { Host } from '../hosts/host.ts';
 import { GlobIndex, literalPrefixOf } from '../collections/glob-index.ts';
 import { addCount } from '../collections/counts.ts';
 import type { PlacedUnits } from '../constraints/conflict-index.ts';
@@ -77,9 +76,9 @@ const maxPatterns = 4096;
 /**
  * Counts units by group on every host, for `Spread=` and `AvoidUnits=`. A group is all instances of
  * a template, or all units that match some patterns. It is counted when it is first needed. From
- * then on `unitAdded` and `unitRemoved` keep it up to date.
+ * then on `countUnit` keeps it up to date.
  */
-export class UnitsPerHostByGroup implements Pick<HostChangeListener, 'unitAdded' | 'unitRemoved'> {
+export class UnitsPerHostByGroup {
   readonly #hosts: ReadonlyMap<string, Host>;
   readonly #placed: PlacedUnits;
   /** The counts for each template. Null until they are first needed. */
@@ -99,7 +98,7 @@ export class UnitsPerHostByGroup implements Pick<HostChangeListener, 'unitAdded'
     if (this.#templates === null) {
       this.#templates = new Map();
       for (const host of this.#hosts.values())
-        for (const unit of host.placed.values()) countInstance(this.#templates, host, unit, 1);
+        for (const name of host.placed.keys()) this.#countInstance(host, name, 1);
     }
     return this.#templates.get(template) ?? new GroupCount();
   }
@@ -143,33 +142,21 @@ export class UnitsPerHostByGroup implements Pick<HostChangeListener, 'unitAdded'
     for (const { group } of this.#patterns.values()) group.forgetKeys();
   }
 
-  unitAdded(host: Host, unit: UnitSpec): void {
-    this.#change(host, unit, 1);
-  }
-
-  unitRemoved(host: Host, unit: UnitSpec): void {
-    this.#change(host, unit, -1);
-  }
-
-  #change(host: Host, unit: UnitSpec, by: 1 | -1): void {
-    if (this.#templates !== null) countInstance(this.#templates, host, unit, by);
+  /** Has to be called when a unit is added to a host or removed from it. */
+  countUnit(host: Host, name: string, by: 1 | -1): void {
+    this.#countInstance(host, name, by);
     if (this.#patterns.size === 0) return;
-    const found = this.#index.matching(unit.name);
+    const found = this.#index.matching(name);
     // A unit that matches several patterns of a group counts once.
     for (const group of new Set(found.map((each) => each.group))) group.change(host, by);
   }
-}
 
-function countInstance(
-  templates: Map<string, GroupCount>,
-  host: Host,
-  unit: UnitSpec,
-  by: 1 | -1,
-): void {
-  const template = templateOf(unit.name);
-  if (template === null) return;
-  const known = templates.get(template) ?? new GroupCount();
-  known.change(host, by);
-  if (known.isEmpty) templates.delete(template);
-  else templates.set(template, known);
+  #countInstance(host: Host, name: string, by: 1 | -1): void {
+    if (this.#templates === null) return;
+    const template = templateOf(name);
+    if (template === null) return;
+    const group = getOrCreate(this.#templates, template, () => new GroupCount());
+    group.change(host, by);
+    if (group.isEmpty) this.#templates.delete(template);
+  }
 }

@@ -10,6 +10,7 @@ import { resourceShortage } from '../hosts/host-resources.ts';
 import { CapacityIndex } from '../constraints/capacity-index.ts';
 import { isSchedulable } from '../hosts/host.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';
+import { UnitsPerHostByGroup } from './group-counts.ts';
 
 type Mismatches = readonly (PlacementRefusal & { readonly machine: string })[];
 
@@ -31,8 +32,9 @@ const maxKinds = 1024;
  */
 export class HostIndex implements HostChangeListener {
   readonly conflicts = new ConflictIndex(this);
+  readonly groupCounts: UnitsPerHostByGroup;
+  readonly #hosts: ReadonlyMap<string, Host>;
   #schedulable: readonly Host[] = [];
-  #hostCount = 0;
   #order = new HostsByLoad([], () => 0);
   readonly #capacity = new CapacityIndex();
   readonly #hostsByUnit = new SetsByKey<Host>();
@@ -46,8 +48,14 @@ export class HostIndex implements HostChangeListener {
   readonly #values = new Map<string, ReadonlySet<string>>();
   /** Caches the results of `minimum`. */
   readonly #minimums = new Map<string, number>();
-  readonly #byId = new Map<string, Host[]>();
+  #byId = new SetsByKey<Host>();
   #undo: (() => void)[] | null = null;
+
+  /** @param hosts - a live map of all hosts, schedulable or not */
+  constructor(hosts: ReadonlyMap<string, Host>) {
+    this.#hosts = hosts;
+    this.groupCounts = new UnitsPerHostByGroup(hosts, this);
+  }
 
   /** Hosts that take new units, sorted by id. */
   get schedulable(): readonly Host[] {
@@ -57,22 +65,18 @@ export class HostIndex implements HostChangeListener {
   /**
    * Has to be called when a schedulable host, its metadata or the definition of load has changed.
    * @param schedulable - sorted by id
-   * @param hostCount - the number of all hosts, schedulable or not
    */
-  setSchedulable(hosts: readonly Host[], hostCount: number, loadOf: (host: Host) => number): void {
+  setSchedulable(hosts: readonly Host[], loadOf: (host: Host) => number): void {
     this.#schedulable = hosts;
-    this.#hostCount = hostCount;
     this.#order = new HostsByLoad(hosts, loadOf);
     this.#capacity.setSchedulable(hosts);
     this.#suitable.clear();
     this.#mismatches.clear();
     this.#values.clear();
     this.#minimums.clear();
-    this.#byId.clear();
+    this.#byId = new SetsByKey();
     for (const host of hosts) {
-      for (const id of new Set([host.id, host.id.slice(0, 8)])) {
-        this.#byId.set(id, [...(this.#byId.get(id) ?? []), host]);
-      }
+      for (const id of [host.id, host.id.slice(0, 8)]) this.#byId.set(id, host, true);
     }
   }
 
@@ -105,7 +109,7 @@ export class HostIndex implements HostChangeListener {
     if (suitable === null) return;
     // The index cannot exclude the unit itself, so a placed unit could seem to conflict.
     const isAssigned = this.hostsOf(unit.name).size > 0;
-    const hasConflict = isAssigned ? null : this.conflicts.against(unit, this.#hostCount);
+    const hasConflict = isAssigned ? null : this.conflicts.against(unit, this.#hosts.size);
     if (hasConflict === 'everywhere') return;
     const fullHosts = this.#capacity.fullHostsFor(unit);
     if (fullHosts?.isEverywhere === true) {
@@ -191,7 +195,7 @@ export class HostIndex implements HostChangeListener {
 
   /** Returns the hosts that `MachineID=` or `MachineOf=` allow. Null if neither restricts them. */
   #onlyHostsFor(machineId: string | null, follows: readonly string[]): readonly Host[] | null {
-    if (machineId !== null) return this.#byId.get(machineId) ?? [];
+    if (machineId !== null) return [...this.#byId.of(machineId)];
     if (follows.length === 0) return null;
     const [fewest] = follows.map((peer) => this.hostsOf(peer)).sort((a, b) => a.size - b.size);
     return [...(fewest ?? noHosts)].filter(isSchedulable);
@@ -199,31 +203,23 @@ export class HostIndex implements HostChangeListener {
 
   /** Returns an array with a 1 at the rank of each host that suits the unit. Null if none does. */
   #suitableFor(unit: UnitSpec): Uint8Array | null {
-    const { machineKey } = unit;
-    const known = this.#suitable.get(machineKey);
-    if (known !== undefined) return known;
-    const suitable = Uint8Array.from(this.#schedulable, (host) =>
-      machineMismatch(unit, host) === null ? 1 : 0,
-    );
-    const found = suitable.includes(1) ? suitable : null;
-    if (this.#suitable.size >= maxKinds) {
-      this.#suitable.clear();
-      this.#mismatches.clear();
-    }
-    this.#suitable.set(machineKey, found);
-    return found;
+    return getOrCreate(this.#suitable, unit.machineKey, () => {
+      const suitable = Uint8Array.from(this.#schedulable, (host) =>
+        machineMismatch(unit, host) === null ? 1 : 0,
+      );
+      if (this.#suitable.size >= maxKinds) {
+        this.#suitable.clear();
+        this.#mismatches.clear();
+      }
+      return suitable.includes(1) ? suitable : null;
+    });
   }
 
-  unitAdded(host: Host, unit: UnitSpec): void {
-    this.#hostsByUnit.set(unit.name, host, true);
-    this.#names?.add(unit.name);
-    this.conflicts.unitAdded(host, unit);
-    this.resourcesChanged(host);
-  }
-
-  unitRemoved(host: Host, unit: UnitSpec): void {
-    this.#hostsByUnit.set(unit.name, host, false);
-    this.conflicts.unitRemoved(host, unit);
+  countUnit(host: Host, unit: UnitSpec, by: 1 | -1): void {
+    this.#hostsByUnit.set(unit.name, host, by > 0);
+    if (by > 0) this.#names?.add(unit.name);
+    this.conflicts.countUnit(host, unit, by);
+    this.groupCounts.countUnit(host, unit.name, by);
     this.resourcesChanged(host);
   }
 

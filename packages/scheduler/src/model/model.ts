@@ -3,7 +3,6 @@ import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
 import type { HostIndex } from './host-index.ts';
 import type { MachineOfGraph } from '../constraints/affinity-graph.ts';
-import type { UnitsPerHostByGroup } from './group-counts.ts';
 import type { CredentialIndex } from './credential-index.ts';
 
 /** The cluster as one plan sees it: the snapshot and what is derived from it. */
@@ -26,7 +25,6 @@ export interface Model extends ConstraintContext {
   readonly assigned: ReadonlyMap<string, ReadonlySet<string>>;
   /** The instance names of each template. */
   readonly instances: ReadonlyMap<string, ReadonlySet<string>>;
-  readonly groupCounts: UnitsPerHostByGroup;
   /** The graph of `MachineOf=`: which units have to share a machine with which others. */
   readonly affinity: Pick<MachineOfGraph, 'of' | 'peersOf' | 'followers' | 'cycles' | 'unmatched'>;
   /**

@@ -88,14 +88,14 @@ export function hasPreferences(state: RebalanceSimulation, group: MoveGroup): bo
 function removeGroup(state: RebalanceSimulation, group: MoveGroup, host: Host): void {
   for (const unit of group) {
     removeUnit(host, unit.name);
-    state.reversePreferences.unitRemoved(unit, host);
+    state.reversePreferences.countUnit(host, unit, -1);
   }
 }
 
 function addGroup(state: RebalanceSimulation, group: MoveGroup, host: Host): void {
   for (const unit of group) {
     addUnit(host, unit);
-    state.reversePreferences.unitAdded(unit, host);
+    state.reversePreferences.countUnit(host, unit, 1);
   }
 }
 

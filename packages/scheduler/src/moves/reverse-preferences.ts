@@ -38,7 +38,7 @@ export class ReversePreferences {
   constructor({ specs, index }: Pick<Model, 'specs' | 'index'>) {
     this.#index = index;
     for (const unit of specs.values()) {
-      for (const host of index.hostsOf(unit.name)) this.unitAdded(unit, host);
+      for (const host of index.hostsOf(unit.name)) this.countUnit(host, unit, 1);
     }
   }
 
@@ -70,15 +70,8 @@ export class ReversePreferences {
     return cost;
   }
 
-  unitAdded(unit: UnitSpec, host: Host): void {
-    this.#count(unit, host, 1);
-  }
-
-  unitRemoved(unit: UnitSpec, host: Host): void {
-    this.#count(unit, host, -1);
-  }
-
-  #count({ name, requirements }: UnitSpec, host: Host, by: 1 | -1): void {
+  /** Has to be called when a unit is added to a host or removed from it. */
+  countUnit(host: Host, { name, requirements }: UnitSpec, by: 1 | -1): void {
     if (requirements.preferences === null) return;
     const { avoidUnits, spread } = requirements.preferences;
     if (avoidUnits.length > 0) {
@@ -94,17 +87,15 @@ export class ReversePreferences {
   #termOf(
     asked: Pick<PreferenceTerm, 'field' | 'key'> & { readonly of: readonly string[] | string },
   ): PreferenceTerm {
-    const id = JSON.stringify(asked);
-    const known = this.#terms.get(id);
-    if (known !== undefined) return known;
-    const { field, key, of } = asked;
-    const term: PreferenceTerm = { field, key, nearby: new Map() };
-    this.#terms.set(id, term);
-    // The new preference may be about any unit in the cache.
-    this.#termsByUnit.clear();
-    if (typeof of === 'string') this.#byTemplate.set(of, term, true);
-    else for (const word of of) this.#byGlob.add({ glob: compileGlob(word), term });
-    return term;
+    return getOrCreate(this.#terms, JSON.stringify(asked), () => {
+      const { field, key, of } = asked;
+      const term: PreferenceTerm = { field, key, nearby: new Map() };
+      // The new preference may be about any unit in the cache.
+      this.#termsByUnit.clear();
+      if (typeof of === 'string') this.#byTemplate.set(of, term, true);
+      else for (const word of of) this.#byGlob.add({ glob: compileGlob(word), term });
+      return term;
+    });
   }
 
   #termsFor(name: string): readonly PreferenceTerm[] {

@@ -37,7 +37,6 @@ import { unitsSharingPorts } from '../hosts/host-resources.ts';
 import { needsRescheduleDecision } from '../placement/failures.ts';
 import { hostLoadScorer } from '../selection/score.ts';
 import { SetsByKey } from '../collections/sets-by-key.ts';
-import { UnitsPerHostByGroup } from '../model/group-counts.ts';
 import { CredentialIndex } from '../model/credential-index.ts';
 import { needsCheckRestartDecision } from '../turns/check-restarts.ts';
 import { allocateForOldUnitFiles } from '../hosts/previous-content.ts';
@@ -54,9 +53,8 @@ export function buildModel(snapshot: ClusterSnapshot, cache: UnitSpecCache): Mod
  */
 export class IncrementalModel {
   readonly #cache: UnitSpecCache;
-  readonly #index = new HostIndex();
   readonly #hosts = new Map<string, MutableHost>();
-  readonly #groupCounts = new UnitsPerHostByGroup(this.#hosts, this.#index);
+  readonly #index = new HostIndex(this.#hosts);
   readonly #specs = new Map<string, UnitSpec>();
   readonly #affinity = new MachineOfGraph(this.#specs);
   readonly #unreadableUnits = new Map<string, string>();
@@ -74,7 +72,7 @@ export class IncrementalModel {
   readonly #pending = new Map<string, UnitSpec>();
   readonly #pendingCache: UnitSpecCache = new Map();
   readonly #credentials = new CredentialIndex();
-  readonly #limits = new ChangedLimits();
+  #limits: LimitsByProject = new Map();
   readonly #unsettled = new Set<string>();
   readonly #failing = new Set<string>();
   readonly #unhealthy = new Set<string>();
@@ -121,7 +119,7 @@ export class IncrementalModel {
     }
     for (const credential of changed.credentials)
       for (const name of this.#credentials.usersOf(credential)) this.#dirty.add(name);
-    for (const name of this.#limits.unitsIn(snapshot)) this.#markDirty(name);
+    this.#readLimits(snapshot);
     this.#read.clear();
     if (this.#hasSchedulableChanged) this.#updateSchedulable(snapshot);
     if (this.#haveReplacersChanged) this.#readReplacers(snapshot);
@@ -145,7 +143,6 @@ export class IncrementalModel {
       assigned: this.#assigned.sets,
       specs: this.#specs,
       instances: this.#instances.sets,
-      groupCounts: this.#groupCounts,
       affinity: this.#affinity,
       replacements: this.#replacements,
       pending: this.#pending,
@@ -174,6 +171,19 @@ export class IncrementalModel {
     const placement = policy?.placement ?? null;
     if (placement !== this.#placement) this.#hasSchedulableChanged = true;
     this.#placement = placement;
+  }
+
+  /** Marks the units that may have to leave their machines because limits have changed. */
+  #readLimits(snapshot: ClusterSnapshot): void {
+    const all = allProjectLimits(snapshot);
+    const changed = [...all.keys(), ...this.#limits.keys()].filter(
+      (project) => all.get(project) !== this.#limits.get(project),
+    );
+    if (changed.length === 0) return;
+    this.#limits = new Map(all);
+    for (const name of snapshot.units.keys()) {
+      if (confinedProjectOf(name, snapshot.units, changed) !== null) this.#markDirty(name);
+    }
   }
 
   #updateUnreadable(name: string): void {
@@ -206,8 +216,7 @@ export class IncrementalModel {
       host.rank = -1;
       this.#hosts.delete(id);
     } else if (host === undefined) {
-      const listeners = { index: this.#index, groupCounts: this.#groupCounts };
-      this.#hosts.set(id, emptyHost(machine, listeners));
+      this.#hosts.set(id, emptyHost(machine, this.#index));
     }
     this.#hasSchedulableChanged = true;
     this.#updateAbsence(id);
@@ -218,7 +227,7 @@ export class IncrementalModel {
       const maintenance = snapshot.maintenance.get(id);
       now.maintenance = isCordonedOrDraining(maintenance) ? maintenance : null;
       now.hostResources = rebuildHostResources(machine, now);
-      this.#groupCounts.metadataChanged();
+      this.#index.groupCounts.metadataChanged();
     }
     for (const name of this.#known.of(id)) {
       this.#readPlace(snapshot, name, id);
@@ -340,7 +349,7 @@ export class IncrementalModel {
     for (const host of hosts) host.rank = -1;
     const schedulable = hosts.filter(({ machine }) => machine.awaySince === null);
     schedulable.sort((a, b) => (a.id < b.id ? -1 : 1));
-    this.#index.setSchedulable(schedulable, hosts.length, hostLoadScorer(snapshot));
+    this.#index.setSchedulable(schedulable, hostLoadScorer(snapshot));
     this.#hasSchedulableChanged = false;
   }
 
@@ -402,24 +411,6 @@ export function allRecordsAsChanged(snapshot: ClusterSnapshot): ChangedRecords {
 
 function machinesByUnit<T>(records: ByUnitAndMachine<T>): Map<string, ReadonlySet<string>> {
   return new Map([...records].map(([unit, byMachine]) => [unit, new Set(byMachine.keys())]));
-}
-
-/** Finds the units that may have to leave their machines because limits have changed. */
-class ChangedLimits {
-  #known: LimitsByProject = new Map();
-
-  /** Returns the units of the projects whose limits differ from those of the last call. */
-  unitsIn(snapshot: ClusterSnapshot): string[] {
-    const all = allProjectLimits(snapshot);
-    const changed = [...all.keys(), ...this.#known.keys()].filter(
-      (project) => all.get(project) !== this.#known.get(project),
-    );
-    if (changed.length === 0) return [];
-    this.#known = new Map(all);
-    return [...snapshot.units.keys()].filter(
-      (name) => confinedProjectOf(name, snapshot.units, changed) !== null,
-    );
-  }
 }
 
 /** Returns the machines with corrupt records, and for each such unit the key and the parse error. */

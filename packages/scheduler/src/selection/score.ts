@@ -125,7 +125,7 @@ function termsFor(
   model: Model,
   { unit, failedOn = [], existingCopyOn, planned }: Scored,
 ): ScoreTerm[] {
-  const { groupCounts, index, hosts } = model;
+  const { index, hosts } = model;
   const { preferences } = unit.requirements;
   const terms: ScoreTerm[] = [];
   if (failedOn.length > 0) {
@@ -161,7 +161,7 @@ function termsFor(
     terms.push({ name: 'preference', on, optimum });
   }
   if (preferences.avoidUnits.length > 0) {
-    const avoided = groupCounts.ofPatterns(preferences.avoidUnits);
+    const avoided = index.groupCounts.ofPatterns(preferences.avoidUnits);
     const on = (host: Host): number => avoided.on(host);
     terms.push({ name: 'avoidedUnits', on, optimum: () => avoided.minimum(hosts.size) });
   }
@@ -271,14 +271,14 @@ function unmet({ prefer, avoid }: Preferences, { metadata }: Host): number {
 function spreadScorer(
   { name }: UnitSpec,
   spread: SpreadPreference,
-  { groupCounts, index }: Model,
+  { index }: Model,
 ): Pick<ScoreTerm, 'on' | 'optimum'> | null {
   const template = templateOf(name);
   if (spread.units.length === 0 && template === null) return null;
   const group =
     spread.units.length > 0 || template === null
-      ? groupCounts.ofPatterns(spread.units)
-      : groupCounts.ofTemplate(template);
+      ? index.groupCounts.ofPatterns(spread.units)
+      : index.groupCounts.ofTemplate(template);
   const counts = group.by(spread.key);
   return {
     on: (host) => {
