@@ -154,26 +154,19 @@ function tryElsewhere(
   leaving: readonly UnitSpec[],
   from: Host,
 ): EvictionMove[] | { readonly stuck: UnitSpec } {
-  const moves: EvictionMove[] = [];
-  const tried: EvictionMove[] = [];
-  let stuck: UnitSpec | undefined;
-  for (const group of groupsOf(plan, leaving)) {
-    const to = hostFor(plan, group, from);
-    if (to === null) {
-      [stuck] = group;
-      break;
+  return plan.model.index.tentatively(() => {
+    const moves: EvictionMove[] = [];
+    for (const group of groupsOf(plan, leaving)) {
+      const to = hostFor(plan, group, from);
+      for (const unit of group) {
+        if (to === null) return { stuck: unit };
+        moves.push({ unit, to });
+        // A unit that was global until now may already be there.
+        if (!to.placed.has(unit.name)) addUnit(to, unit);
+      }
     }
-    for (const member of group) {
-      const move = { unit: member, to };
-      moves.push(move);
-      // A unit that was global until now may already be there.
-      if (to.placed.has(member.name)) continue;
-      addUnit(to, member);
-      tried.push(move);
-    }
-  }
-  for (const move of tried) removeUnit(move.to, move.unit.name);
-  return stuck === undefined ? moves : { stuck };
+    return moves;
+  });
 }
 
 /** Groups the units that have to move to the same machine because of `MachineOf=`. */

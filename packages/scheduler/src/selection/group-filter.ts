@@ -15,10 +15,7 @@ export function groupRejectionReason(
   group: readonly UnitSpec[],
   host: Host,
 ): PlacementRefusal | null {
-  const placed = placeGroup(model, group, host);
-  if ('reason' in placed) return placed;
-  for (const name of placed) removeUnit(host, name);
-  return null;
+  return model.index.tentatively(() => placeGroup(model, group, host));
 }
 
 /** Like `groupRejectionReason`, but checks a single unit as `rejectionReason` does. */
@@ -42,17 +39,14 @@ export function fittingUnits(
   host: Host,
 ): UnitSpec[] {
   const fitting: UnitSpec[] = [];
-  const placed: string[] = [];
-  for (const group of groups) {
-    // Use the quick check first, because most units do not fit and no reason is needed.
-    const isFull = group.some((unit) => hostLacksResources(unit, host));
-    const names = isFull ? null : placeGroup(model, group, host);
-    if (names !== null && !('reason' in names)) {
-      fitting.push(...group);
-      placed.push(...names);
-    } else if (fitting.length === 0) break;
-  }
-  for (const name of placed) removeUnit(host, name);
+  model.index.tentatively(() => {
+    for (const group of groups) {
+      // Use the quick check first, because most units do not fit and no reason is needed.
+      const isFull = group.some((unit) => hostLacksResources(unit, host));
+      if (!isFull && placeGroup(model, group, host) === null) fitting.push(...group);
+      else if (fitting.length === 0) break;
+    }
+  });
   return fitting;
 }
 
@@ -65,23 +59,13 @@ export function canTakeAllGroups(
   const units = groups.flat();
   if (units.some((unit) => machineMismatch(unit, host) !== null || hostLacksResources(unit, host)))
     return false;
-  const placed: string[] = [];
-  const fits = groups.every((group) => {
-    const names = placeGroup(model, group, host);
-    if ('reason' in names) return false;
-    placed.push(...names);
-    return true;
-  });
-  for (const name of placed) removeUnit(host, name);
-  return fits;
+  return model.index.tentatively(() =>
+    groups.every((group) => placeGroup(model, group, host) === null),
+  );
 }
 
-/** Places a whole group on the host and returns the added names, or places nothing and refuses. */
-function placeGroup(
-  model: Model,
-  group: readonly UnitSpec[],
-  host: Host,
-): readonly string[] | PlacementRefusal {
+/** Places a whole group on the host and returns null, or places nothing and refuses. */
+function placeGroup(model: Model, group: readonly UnitSpec[], host: Host): PlacementRefusal | null {
   const together = new Set(group.map(({ name }) => name));
   const placed: string[] = [];
   for (const unit of group) {
@@ -97,7 +81,7 @@ function placeGroup(
     addUnit(host, unit);
     placed.push(unit.name);
   }
-  return placed;
+  return null;
 }
 
 /** Returns why a unit with `Replaces=` cannot be placed here without evictions, or else null. */
