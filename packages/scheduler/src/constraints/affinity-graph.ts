@@ -30,8 +30,7 @@ export class MachineOfGraph {
   readonly #patterns = new Map<string, Pattern>();
   readonly #index = new GlobIndex<Pattern>();
   /** New patterns that have not been compared with the existing units yet. */
-  #fresh = new GlobIndex<Pattern>();
-  #hasFresh = false;
+  #fresh: GlobIndex<Pattern> | null = null;
   /** Units whose entry in `#peers` may be out of date. */
   readonly #stale = new Set<string>();
   /** The sorted peers of each unit that has any. */
@@ -138,25 +137,23 @@ export class MachineOfGraph {
     const pattern = { glob, users: new Set<string>(), matches: new Set<string>() };
     this.#patterns.set(word, pattern);
     this.#index.add(pattern);
-    this.#fresh.add(pattern);
-    this.#hasFresh = true;
+    (this.#fresh ??= new GlobIndex()).add(pattern);
     return pattern;
   }
 
   #forget(word: string, pattern: Pattern): void {
     this.#patterns.delete(word);
     this.#index.delete(pattern);
-    this.#fresh.delete(pattern);
+    this.#fresh?.delete(pattern);
   }
 
   /** Matches all new patterns in one pass over the units, because many may be added together. */
   #matchFresh(): void {
-    if (!this.#hasFresh) return;
+    if (this.#fresh === null) return;
     for (const name of this.#wanted) {
       for (const { matches } of this.#fresh.matching(name)) matches.add(name);
     }
-    this.#fresh = new GlobIndex();
-    this.#hasFresh = false;
+    this.#fresh = null;
   }
 
   #resolve(name: string): boolean {

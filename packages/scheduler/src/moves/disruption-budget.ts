@@ -1,4 +1,4 @@
-import { isHolder, templateOf, maxUnavailableCount } from '@muster/core';
+import { getOrCreate, holderAssignmentsOf, templateOf, maxUnavailableCount } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { hasClients, healthStatusOn, isLaunched, isRunning } from '../hosts/unit-status.ts';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
@@ -206,19 +206,19 @@ export class DisruptionBudget {
 
   /** Omits copies on machines without an agent, which get no turn and must not block others. */
   #copiesOf(name: string): Group {
-    const known = this.#groups.get(copyKey(name, null));
-    if (known !== undefined) return known;
-    const model = this.#model;
-    const copies = [...(model.snapshot.assignments.get(name)?.values() ?? [])].filter(
-      (copy) => isHolder(copy) && isSchedulable(model.hosts.get(copy.machine)),
-    );
-    const down = copies.flatMap(({ machine, desiredState }) => {
-      const isMissing = desiredState === 'launched' && !isUpOn(model, name, machine);
-      return isMissing || this.#stopping.has(copyKey(name, machine)) ? copyKey(name, machine) : [];
+    return getOrCreate(this.#groups, copyKey(name, null), () => {
+      const model = this.#model;
+      const copies = holderAssignmentsOf(model.snapshot, name).filter((copy) =>
+        isSchedulable(model.hosts.get(copy.machine)),
+      );
+      const down = copies.flatMap(({ machine, desiredState }) => {
+        const isMissing = desiredState === 'launched' && !isUpOn(model, name, machine);
+        return isMissing || this.#stopping.has(copyKey(name, machine))
+          ? copyKey(name, machine)
+          : [];
+      });
+      return { size: copies.length, down: new Set(down) };
     });
-    const group = { size: copies.length, down: new Set(down) };
-    this.#groups.set(copyKey(name, null), group);
-    return group;
   }
 
   #groupOf(name: string): Group {

@@ -1,4 +1,4 @@
-import { isDown, isHolder, isServing } from '@muster/core';
+import { holderAssignmentsOf, isDown, isServing } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import { isRunning, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
@@ -42,13 +42,12 @@ export function proxyStopBlocker(
   isStopping: (machine: string) => boolean = () => false,
 ): string | null {
   if (requirements.proxy === undefined || !isRunning(model, name, machine)) return null;
-  const { assignments, maintenance } = model.snapshot;
-  const others = [...(assignments.get(name)?.values() ?? [])]
-    .filter((copy) => copy.machine !== machine && isHolder(copy))
+  const others = holderAssignmentsOf(model.snapshot, name)
+    .filter((copy) => copy.machine !== machine)
     .map((copy) => copy.machine);
   // A machine counts as down during its post-reboot check, so that load balancers can notice it.
   const rebooted = others.sort().filter((id) => {
-    const task = maintenance.get(id)?.task;
+    const task = model.snapshot.maintenance.get(id)?.task;
     return (
       task?.state === 'rebooting' || (task?.state === 'checking' && task.problem === undefined)
     );

@@ -1,7 +1,6 @@
 import { getOrCreate } from '@muster/core';
 import type { MaintenanceTask, Maintenance, RequestedMove, StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
-import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Model } from '../model/model.ts';
 import type { MoveState, Plan } from '../placement/plan.ts';
 import {
@@ -12,7 +11,6 @@ import {
 } from './decide-move.ts';
 import type { MoveDecision } from './decide-move.ts';
 import { DisruptionBudget } from './disruption-budget.ts';
-import type { MoveGroup } from './move-group.ts';
 import { isMoveForLatestChange, liveAssignments } from './move-progress.ts';
 import { MoveSlots } from './move-slots.ts';
 import { latestChangeRevision } from '../model/credential-index.ts';
@@ -128,7 +126,7 @@ class Mover {
     if (drained !== null && this.#mayBlameUpdate(drained, to)) this.#noteFailure(drained, ended);
     // More moves can fail at once than may start at once. Their old copies run on meanwhile.
     if (from.id === drained && !this.#slots.mayStart()) return this.#postpone(ended);
-    const group = this.#groupOf(spec, from, isRolling);
+    const group = (isRolling ? updatedAffinityGroupOf : affinityGroupOf)(this.#model, spec, from);
     // With a health check, the first failure fails the rolling update, as it does in place.
     const isFinal = isRolling && group.some(({ requirements }) => requirements.check !== null);
     const departure =
@@ -176,7 +174,8 @@ class Mover {
     const isMoved = this.#moves.some(({ units }) => units.includes(name));
     if (isMoved || !this.#slots.isFree()) return;
     const options = { budget: this.#budget, busy: this.#busy };
-    const departure = decideMove(this.#model, this.#groupOf(spec, from, true), from, options);
+    const group = updatedAffinityGroupOf(this.#model, spec, from);
+    const departure = decideMove(this.#model, group, from, options);
     if (departure.type !== 'goes') return;
     const requester = { type: 'rolling' as const, unitRevision };
     this.#begin(departure, from, {
@@ -184,11 +183,6 @@ class Mover {
       failedOn: [],
       reason: 'it gets its new content there',
     });
-  }
-
-  /** @param isRolling - whether the move gives the units their new files */
-  #groupOf(unit: UnitSpec, host: Host, isRolling: boolean): MoveGroup {
-    return (isRolling ? updatedAffinityGroupOf : affinityGroupOf)(this.#model, unit, host);
   }
 
   /** Moves a unit back to its old machine after it failed on the one that a user chose. */

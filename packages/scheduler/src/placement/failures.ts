@@ -50,10 +50,13 @@ export function planReschedules(
     const isSame = seen?.condition === condition && seen.of === of;
     const observation = isSame ? seen : { condition, of, since: now };
     observedConditions.set(name, observation);
-    const due = dueAt(reschedule, observation, failures);
-    if (due === null && condition === 'failed')
+    const attempts = failures?.attempts ?? 0;
+    if (condition === 'failed' && attempts >= reschedule.limit) {
       exhausted.push({ unit: name, machine: assignment.machine });
-    if (due === null || !timer.isDue(due)) continue;
+      continue;
+    }
+    const ms = condition === 'up' ? reschedule.resetMs : rescheduleDelayMs(reschedule, attempts);
+    if (!timer.isDue(observation.since + ms)) continue;
     if (condition === 'up') recovered.add(name);
     else moves.set(name, failedMoveOf(copy, reschedule, failures));
   }
@@ -75,18 +78,6 @@ export function storedFailuresOf({ snapshot }: Model, name: string): RescheduleH
   return failures?.unitRevision === snapshot.units.get(name)?.modRevision
     ? (failures ?? null)
     : null;
-}
-
-/** Returns when to reschedule the unit or reset its failures, in boot-clock ms. Null if never. */
-function dueAt(
-  reschedule: ReschedulePolicy,
-  { condition, since }: RescheduleObservation,
-  failures: RescheduleHistory | null,
-): number | null {
-  if (condition === 'up') return failures === null ? null : since + reschedule.resetMs;
-  const attempts = failures?.attempts ?? 0;
-  if (attempts >= reschedule.limit) return null;
-  return since + rescheduleDelayMs(reschedule, attempts);
 }
 
 interface Copy {

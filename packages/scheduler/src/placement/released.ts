@@ -21,17 +21,13 @@ export function keepReleasedCopy(
   assignment: Assignment,
 ): void {
   const { unit, machine } = assignment;
-  const leaves = (reason: string): void =>
-    void plan.withdrawalReasons.set(copyKey(unit, machine), reason);
-  if (!plan.model.hosts.has(machine)) {
-    if (isMachineForgotten(plan, machine)) return leaves('its machine was forgotten');
-  } else if (
-    isDown(reportedState(plan.model, unit, machine)) &&
-    !mayBeTriggered(plan, assignment)
-  ) {
-    return leaves('it does not run there any more');
-  }
-  wanted.set(machine, assignment);
+  const isPresent = plan.model.hosts.has(machine);
+  const hasEnded = isPresent
+    ? isDown(reportedState(plan.model, unit, machine)) && !mayBeTriggered(plan, assignment)
+    : isMachineForgotten(plan, machine);
+  const reason = isPresent ? 'it does not run there any more' : 'its machine was forgotten';
+  if (hasEnded) plan.withdrawalReasons.set(copyKey(unit, machine), reason);
+  else wanted.set(machine, assignment);
 }
 
 /** Whether a released timer, socket or path unit on that machine still needs this unit's file. */

@@ -29,7 +29,7 @@ interface Resized extends UnitOnHost {
 export function relocateIfOutgrown(plan: PlanState, placed: UnitOnHost, stored: Assignment): void {
   const { unit, host } = placed;
   const { resources } = unit.requirements;
-  if (resources === null || !hasChanged(plan, unit.name, stored)) return;
+  if (resources === null || !isChangedOn(plan, unit.name, host)) return;
   const before = resourcesBefore(plan, stored);
   if (before === undefined) return;
   const portConflict = newPortConflict(plan, { unit, host, before });
@@ -43,10 +43,6 @@ export function relocateIfOutgrown(plan: PlanState, placed: UnitOnHost, stored: 
   for (const move of moves) {
     relocate(plan, move, host, move.unit === unit ? reason : `follows ${unit.name}`);
   }
-}
-
-function hasChanged({ model }: PlanState, name: string, stored: Assignment): boolean {
-  return model.specs.get(name)?.hash !== stored.hash;
 }
 
 /**
@@ -109,7 +105,7 @@ export function shortageAfterGrowth(
 
 function isChangedOn(plan: PlanState, name: string, host: Host): boolean {
   const stored = plan.model.snapshot.assignments.get(name)?.get(host.id);
-  return stored !== undefined && hasChanged(plan, name, stored);
+  return stored !== undefined && plan.model.specs.get(name)?.hash !== stored.hash;
 }
 
 /** Returns the resources of the assigned file version. Undefined if that is no longer stored. */

@@ -73,14 +73,10 @@ function booted(context: RebootContext, task: RebootTask, machine: Machine): Reb
   const why = 'it has booted';
   if (task.state === 'checking' && task.isLooping !== true)
     return { next: { ...next, problem: 'it has booted again while it was checked' }, why };
-  const counted = countFutileReboot(context, task, machine);
-  if (counted === null) return { next, why };
-  const { futileReboots, isLooping } = counted;
-  return {
-    next: isLooping ? { ...next, isLooping, problem: loopProblem } : next,
-    futileReboots,
-    why,
-  };
+  const futileReboots = countFutileReboot(context, task, machine);
+  if (futileReboots === null) return { next, why };
+  if (futileReboots.length < maxFutileReboots) return { next, futileReboots, why };
+  return { next: { ...next, isLooping: true, problem: loopProblem }, futileReboots, why };
 }
 
 /** Returns what would block the reboot even after a drain, so that the drain does not begin. */
@@ -262,11 +258,10 @@ function countFutileReboot(
   { model, at }: RebootContext,
   task: RebootTask,
   { id, system }: Machine,
-): { readonly futileReboots: readonly number[]; readonly isLooping: boolean } | null {
+): readonly number[] | null {
   if (task.isUpdate !== true || task.state === 'checking') return null;
   if (system?.version !== task.version || system?.kernel !== task.kernel) return null;
   const before = model.snapshot.maintenance.get(id)?.futileReboots ?? [];
   const recent = before.filter((each) => at - each < dayMs);
-  const futileReboots = [...recent, at].slice(-maxFutileReboots);
-  return { futileReboots, isLooping: futileReboots.length === maxFutileReboots };
+  return [...recent, at].slice(-maxFutileReboots);
 }

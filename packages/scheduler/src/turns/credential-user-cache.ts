@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import { isHolder, templateOf } from '@muster/core';
+import { getOrCreate, isHolder, templateOf } from '@muster/core';
 import type { Assignment, ChangedRecords } from '@muster/core';
 import { hasFailedOn, hasReachedDesiredState, upToDateState } from '../hosts/unit-status.ts';
 import { isAddressUnpublished } from '../model/copy-address.ts';
@@ -148,10 +148,9 @@ export class CredentialRestartCache {
     before?.units.delete(name);
     this.#lineOf.delete(name);
     if (kind === null) return;
-    const line = this.#lines.get(kind) ?? { units: new Set(), order: null };
+    const line = getOrCreate(this.#lines, kind, () => ({ units: new Set<string>(), order: null }));
     line.units.add(name);
     line.order = null;
-    this.#lines.set(kind, line);
     this.#lineOf.set(name, line);
   }
 }

@@ -1,4 +1,4 @@
-import { templateOf, templateOrName } from '@muster/core';
+import { getOrCreate, groupBy, templateOf, templateOrName } from '@muster/core';
 import { removalOf, workloadOf } from '../model/workload.ts';
 import { addUnit, isSchedulable } from '../hosts/host.ts';
 import type { Host } from '../hosts/host.ts';
@@ -191,16 +191,14 @@ class Turns {
   #groupOf(name: string): Group {
     const template = templateOrName(name);
     const id = this.#model.snapshot.units.get(name)?.rolling?.id ?? '';
-    const key = `${template} ${id}`;
-    const known = this.#groups.get(key);
-    if (known !== undefined) return known;
-    const { units } = workloadOf(this.#model, template);
-    const members = units.flatMap((each) => (each.rolling?.id === id ? each.name : []));
-    const failure = failedMoveBlocker(this.#model, members);
-    const group: Group = { id, waiting: [], busy: new Set(), added: new Set(), failure };
-    for (const member of members) if (group.failure === null) this.#review(group, member);
-    this.#groups.set(key, group);
-    return group;
+    return getOrCreate(this.#groups, `${template} ${id}`, () => {
+      const { units } = workloadOf(this.#model, template);
+      const members = units.flatMap((each) => (each.rolling?.id === id ? each.name : []));
+      const failure = failedMoveBlocker(this.#model, members);
+      const group: Group = { id, waiting: [], busy: new Set(), added: new Set(), failure };
+      for (const member of members) if (group.failure === null) this.#review(group, member);
+      return group;
+    });
   }
 
   /** Records in the group whether an updated unit has failed, or is not available yet. */
@@ -299,10 +297,9 @@ class Turns {
     const tied = updatedAffinityGroupOf(this.#model, unit.next, unit.host)
       .flatMap(({ name }) => this.#waiting.get(name) ?? [])
       .filter(({ group }) => group.id === unit.group.id);
-    const counts = new Map<Group, number>();
-    for (const { group } of tied) counts.set(group, (counts.get(group) ?? 0) + 1);
-    if (counts.get(unit.group) !== 1) return [];
-    return tied.filter((each) => each !== unit && counts.get(each.group) === 1);
+    const byGroup = groupBy(tied, ({ group }) => group);
+    if (byGroup.get(unit.group)?.length !== 1) return [];
+    return tied.filter((each) => each !== unit && byGroup.get(each.group)?.length === 1);
   }
 
   #resizeBlocker({ next, host }: Waiting): TurnBlocker | null {
