@@ -6,18 +6,17 @@ import {
   reservedNameProblem,
   serializeUnitFile,
 } from '@muster/core';
-import type { RollingUpdate, Origin, Unit, UnitFile, UnitWrite } from '@muster/core';
+import type { UnitFile, UnitWrite } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';
 import { storedFailureOfUnitFile } from '../rolling-updates/failed-file.ts';
 import { decideUnitWrite } from '../units/decide-unit-write.ts';
 import type {
   CheckedUnitRequest,
-  StoredUnit,
+  UnitWriteContext,
   ParsedUnitFileContent,
 } from '../units/decide-unit-write.ts';
 import { noPlacements } from '../units/unit-placements.ts';
-import type { UnitPlacements } from '../units/unit-placements.ts';
 import { fleetError } from './errors.ts';
 import type { FleetPutBody } from './read-body.ts';
 
@@ -62,21 +61,10 @@ export function validateFleetPut(name: string, body: FleetPutBody): FleetPutRequ
  */
 export function decideFleetPut(
   put: FleetPutRequest,
-  {
-    current,
-    templateProject,
-    placements = noPlacements,
-    changes = new Map(),
-    origin,
-  }: {
-    readonly current: StoredUnit | null;
-    readonly templateProject?: Unit['project'];
-    /** Where the unit runs now. Only needed when a launched unit is to be launched again. */
-    readonly placements?: UnitPlacements;
-    readonly changes?: ReadonlyMap<string, RollingUpdate>;
-    readonly origin: Origin;
-  },
+  context: Pick<UnitWriteContext, 'current' | 'templateProject' | 'origin'> &
+    Partial<Pick<UnitWriteContext, 'placements' | 'changes'>>,
 ): PutDecision {
+  const { current, placements = noPlacements, changes = new Map() } = context;
   const { content, contentProblem } = put;
   const isNewContent = content !== null && content.hash !== current?.unit.hash;
   const isContentWritten = current === null || isNewContent;
@@ -92,8 +80,8 @@ export function decideFleetPut(
   const wanted = current?.unit ?? { name: put.name, hash: content?.hash ?? '' };
   const replace =
     (current !== null && isNewContent) || storedFailureOfUnitFile({ changes }, wanted) === null;
-  const writeContext = { current, template: null, templateProject, placements, changes, origin };
-  const decision = decideUnitWrite({ ...request, replace }, { ...writeContext, requestId: '' });
+  const writeContext = { ...context, template: null, placements, changes, requestId: '' };
+  const decision = decideUnitWrite({ ...request, replace }, writeContext);
   if (decision.type === 'refused') {
     const { status, code, reason } = decision.problem;
     // Uses the text of fleet, without muster's hint to an option that fleet does not have.

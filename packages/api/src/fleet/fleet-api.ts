@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { checkUnitName, InvalidInputError, templateOf } from '@muster/core';
+import { checkUnitName, InvalidInputError, templateOrName } from '@muster/core';
 import type { Clock, ClusterSnapshot, Revision, StoredUnitDetail } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { checkFileProtectBundles, withBundleGcGuard } from '../files/check-texts.ts';
@@ -10,11 +10,11 @@ import { parseJson, readBody } from '../http/request-body.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { metadataAfterPatch, writeMetadata } from '../machines/write-metadata.ts';
 import { deriveCurrentState, unitWithCopiesOfDetail } from '../render/current-state.ts';
-import { readApplicableChanges } from '../rolling-updates/failed-file.ts';
 import { writeUnitsClaimingDomains } from '../routes/claim-hosts.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 import type { LiveStateOptions } from '../units/live-states.ts';
 import { noPlacements, readPlacements } from '../units/unit-placements.ts';
+import { readStoredUnits } from '../units/write-units.ts';
 import { decideFleetMetadataPatch } from './decide-metadata.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { fleetDiscoveryDocument } from './discovery.ts';
@@ -197,12 +197,8 @@ export class FleetApi {
     const { units, self, clock } = this.#options;
     const origin = requestOrigin(req, self.hostname, clock.now());
     const status = await retryOnConflict(async () => {
-      const template = templateOf(name) ?? name;
-      const names = [...new Set([name, template])];
-      const [stored, changes] = await Promise.all([
-        units.units(names),
-        readApplicableChanges(units, names),
-      ]);
+      const template = templateOrName(name);
+      const { stored, changes } = await readStoredUnits(units, [{ name, template }]);
       const current = stored.get(name) ?? null;
       if (current !== null) this.#recordRevision(current.unit.modRevision);
       const isStart = put.desiredState === 'launched' && current?.unit.desiredState === 'launched';

@@ -26,8 +26,6 @@ interface StateFilter {
   readonly machine: string | null;
 }
 
-const none: ReadonlyMap<string, never> = new Map<string, never>();
-
 /** All units, sorted by name. */
 export function fleetUnitRows(snapshot: ClusterSnapshot): FleetListRow[] {
   const rows = [...snapshot.units.values()].map((unit) =>
@@ -38,18 +36,15 @@ export function fleetUnitRows(snapshot: ClusterSnapshot): FleetListRow[] {
 
 /** The states of units on machines, sorted by unit and machine. */
 export function fleetStateRows(snapshot: ClusterSnapshot, filter: StateFilter): FleetListRow[] {
-  const rows: FleetListRow[] = [];
   const { states } = snapshot;
-  const units = filter.unit === null ? states.values() : [states.get(filter.unit) ?? none];
-  for (const byMachine of units) {
-    for (const state of byMachine.values()) {
-      if (filter.machine !== null && state.machine !== filter.machine) continue;
-      rows.push({
-        key: { name: state.unit, machine: state.machine },
-        render: () => renderState(state),
-      });
-    }
-  }
+  const units = filter.unit === null ? [...states.values()] : [states.get(filter.unit)];
+  const rows = units
+    .flatMap((byMachine) => [...(byMachine?.values() ?? [])])
+    .filter(({ machine }) => filter.machine === null || machine === filter.machine)
+    .map((state) => ({
+      key: { name: state.unit, machine: state.machine },
+      render: () => renderState(state),
+    }));
   return inOrder(rows);
 }
 
@@ -125,5 +120,3 @@ export function fleetUnitRow(records: UnitWithCopies, file: string | null) {
 function inOrder(rows: FleetListRow[]): FleetListRow[] {
   return rows.sort((a, b) => compareRowKeys(a.key, b.key));
 }
-
-/** The JSON bodies of fleet's API. Empty fields are omitted. */

@@ -47,7 +47,7 @@ export function sendJsonText(res: ServerResponse, status: number, text: Buffer):
  */
 export async function sendStream(
   { req, res, signal }: HttpExchange,
-  pieces: AsyncIterable<Uint8Array>,
+  pieces: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
   head: { readonly status: number; readonly contentType: string; readonly follow: boolean },
 ): Promise<void> {
   const start = (): void => {
@@ -143,4 +143,8 @@ export function httpStatusOfError(error: unknown): { status: number; code: strin
 
 export function toJsonBuffer(body: unknown): Buffer {
   return Buffer.from(`${JSON.stringify(body)}\n`);
+}
+
+export function jsonLines(lines: readonly object[]): Uint8Array {
+  return Buffer.from(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
 }

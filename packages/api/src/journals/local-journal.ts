@@ -2,15 +2,12 @@ import { MusterError } from '@muster/core';
 import { splitLines } from '@muster/protocol';
 import { localJournalQuery } from '@muster/protocol/schemas/journal-schemas';
 import type { ApiContext } from '../http/context.ts';
+import { jsonLines } from '../http/exchange.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import { readJournalQuery, validateUnitName } from '../v1/read-request.ts';
 
 /** journald cuts a program's output at 48 kB, but an entry can also hold a core dump. */
 export const maxJournalEntryLength = 1024 ** 2;
-
-export function jsonLines(lines: readonly object[]): Uint8Array {
-  return Buffer.from(lines.map((line) => `${JSON.stringify(line)}\n`).join(''));
-}
 
 /** Yields this machine's part of a merged journal, as lines of the type `LocalJournalLine`. */
 export async function* streamLocalJournal(

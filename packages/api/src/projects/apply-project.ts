@@ -24,6 +24,7 @@ import {
   RestoreHeldError,
   startsAfterAcceptance,
 } from '@muster/core/recovery';
+import { pickDefined } from '@muster/protocol';
 import type { ProjectAppliedBody, ProjectApplyRequest, ProjectPlanBody } from '@muster/protocol';
 import { projectNotConfinedError } from '../access/deployer-rights.ts';
 import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
@@ -276,7 +277,6 @@ function switchOf(
 ): ProjectRevisionSwitch {
   const { snapshot, project } = draft;
   const { number, units, adopted } = draft.next;
-  const { subject, restores } = draft.wanted;
   const dropped = new Map(draft.next.dropped);
   for (const name of first) dropped.set(name, 'first');
   const stored = [...(snapshot.projectRevisions.get(project.name)?.keys() ?? [])];
@@ -293,8 +293,7 @@ function switchOf(
       project: project.name,
       number,
       origin: withCommit(origin, draft),
-      ...(subject === undefined ? {} : { subject }),
-      ...(restores === undefined ? {} : { restores }),
+      ...pickDefined(draft.wanted, ['subject', 'restores']),
       ...(draft.request.atomic === true && { isAtomic: true }),
       ...(undoes && { undoes }),
       units,
@@ -335,7 +334,7 @@ export function isAllowedDuringHold({ undo, destroy, sync }: ProjectApplyRequest
  * hold would start them first. If this is interrupted, the preview shows that they start.
  */
 async function destroyDuringHold(
-  { units, origin }: { readonly units: UnitRegistry; readonly origin: Origin },
+  { units, origin }: ProjectApplyContext,
   { snapshot, request, destroyed, predecessors }: RevisionDraft,
 ): Promise<void> {
   if (!isRestorePending(snapshot.restore) || destroyed.length === 0) return;

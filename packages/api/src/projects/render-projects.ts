@@ -69,11 +69,8 @@ export function stuckRollingUpdates(
   );
   // Skip groups in which a unit is changing. They are not stuck, and this saves a scheduler model.
   const halted = [...groups.values()].filter((units) => units.some(waits) && !units.some(changes));
-  return [
-    ...groupBy(progressOfChangedUnits(snapshot, explainer, halted.flat()), ({ unit }) =>
-      templateOrName(unit),
-    ),
-  ]
+  const progress = progressOfChangedUnits(snapshot, explainer, halted.flat());
+  return [...groupBy(progress, ({ unit }) => templateOrName(unit))]
     .map(([group, units]) => ({ group, ...rolloutStatusOf(snapshot, units) }))
     .filter(({ stuckAt }) => stuckAt !== undefined && stuckAt.code !== 'leader-too-old');
 }

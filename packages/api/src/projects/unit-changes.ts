@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { hash as hashOf } from 'node:crypto';
 import {
   isComposeSecret,
   changedOptions,
@@ -81,10 +81,7 @@ export function hashPlanActions(
       isRestarted,
       hashes.get(unit),
     ]);
-  return createHash('sha1')
-    .update(JSON.stringify([project.name, acts]))
-    .digest('hex')
-    .slice(0, 7);
+  return hashOf('sha1', JSON.stringify([project.name, acts])).slice(0, 7);
 }
 
 function written(
@@ -209,6 +206,7 @@ function withOnceNotes(
     const { unit, to, warnings } = change;
     const text = draft.wanted.files.get(hashes.get(unit) ?? '');
     if (to !== 'launched' || text?.includes('Type=oneshot') !== true) return change;
+    const warned = (warning: string) => ({ ...change, warnings: [...warnings, warning] });
     const facts = unitFactsOf(unit, text);
     const runs = facts.isOnce ? draft.snapshot.runs.get(unit)?.runs : undefined;
     const content = jobRunContentHash(draft.snapshot, unit, facts);
@@ -216,44 +214,30 @@ function withOnceNotes(
     if (run !== undefined && run.outcome !== 'open') {
       const how = isOnceJobDone(run.outcome) ? 'has run before' : 'has failed before';
       const warning = `this content ${how}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`;
-      return {
-        ...change,
-        isRestarted: false,
-        skipsRun: true,
-        atOnce: null,
-        warnings: [...warnings, warning],
-      };
+      return { ...warned(warning), isRestarted: false, skipsRun: true, atOnce: null };
     }
-    const former =
-      facts.isOnce && run === undefined ? formerName(draft, unit, facts.jobContent) : null;
+    const isFirstRun = facts.isOnce && run === undefined;
+    const former = isFirstRun ? formerName(draft, unit, facts.jobContent) : null;
     if (former !== null) {
       const warning = `this content has run as ${former}, and runs again under the new name: Once=yes remembers runs by name`;
-      return { ...change, warnings: [...warnings, warning] };
+      return warned(warning);
     }
     const { restore } = draft.snapshot;
     const isFirstSinceRestore =
       restore?.fileHash != null && (draft.last?.createRevision ?? 0) < restore.firstRevision;
-    if (
-      facts.isOnce &&
-      run === undefined &&
-      isFirstSinceRestore &&
-      !hasKeptResult(draft, unit, hashes.get(unit))
-    ) {
+    // A machine may keep the job with this file since the restore, so that its result counts.
+    const isKept = keptCopiesOf(draft.snapshot, unit).some(({ hash }) => hash === hashes.get(unit));
+    if (isFirstRun && isFirstSinceRestore && !isKept) {
       const warning = `the cluster was restored from a backup of ${new Date(restore.savedAt).toISOString()}: if this job has run since, it runs again`;
-      return { ...change, warnings: [...warnings, warning] };
+      return warned(warning);
     }
     if (!facts.mayRunAgainUnasked) return change;
     followers ??= followersOf(draft);
     const follower = followers.get(unit) ?? facts.order.before.find((u) => draft.next.units.has(u));
     if (follower === undefined) return change;
     const warning = `${follower} comes after it, and it runs again at each reboot, move or failover: Once=yes in [X-Fleet] runs it once for each content, and Once=no says that it may be repeated`;
-    return { ...change, warnings: [...warnings, warning] };
+    return warned(warning);
   });
-}
-
-/** Whether a machine keeps the job with this file since a restore, so that its result counts. */
-function hasKeptResult({ snapshot }: RevisionDraft, unit: string, hash?: string): boolean {
-  return keptCopiesOf(snapshot, unit).some((copy) => copy.hash === hash);
 }
 
 /** Finds a dropped job that ran the same content and is no instance of the same template. */

@@ -1,4 +1,4 @@
-import { instancesUnblockedByStop, templateOf } from '@muster/core';
+import { instancesUnblockedByStop, templateOrName, getOrCreate } from '@muster/core';
 import type {
   RollingUpdate,
   ChangeFailure,
@@ -32,9 +32,8 @@ export async function failedChangeFields(
   const bodies = new Map<ChangeFailure, FailedChangeBody>();
   return new Map(
     held.map(({ unit, failure }) => {
-      const group = templateOf(unit.name) ?? unit.name;
-      const failedChange = bodies.get(failure) ?? renderFailedChange(snapshot, group, failure);
-      bodies.set(failure, failedChange);
+      const render = () => renderFailedChange(snapshot, templateOrName(unit.name), failure);
+      const failedChange = getOrCreate(bodies, failure, render);
       const isGood =
         unit.desiredState === 'launched' && getsLastHealthyVersion(snapshot, unit, failure);
       return [unit.name, { failedChange, getsGoodFile: isGood }];

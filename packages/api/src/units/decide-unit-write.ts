@@ -271,11 +271,18 @@ function nextTarget(
   { unit, file }: StoredUnit,
   placements: UnitPlacements,
 ): Target | Refused {
-  const { restart, startFailed, stop } = request;
+  const { name, restart, startFailed, stop } = request;
   const kept = placements.holders;
   if (typeof restart !== 'boolean') {
-    const refused = refuseOnMachines(request, unit, placements);
-    if (refused !== null) return refused;
+    if (unit.desiredState !== 'launched') {
+      const message = `unit "${name}" is ${unit.desiredState}, not launched: it cannot be restarted on single machines`;
+      return refuse(request, 409, 'not-launched', message);
+    }
+    const missing = restart.filter((machine) => !kept.has(machine));
+    if (missing.length > 0) {
+      const message = `unit "${name}" is not on ${missing.join(', ')}`;
+      return refuse(request, 409, 'not-on-machine', message);
+    }
     const counters = bumpRestartsOnMachines('restarts', unit, { machines: restart, kept });
     return target('launched', counters);
   }
@@ -318,35 +325,18 @@ function target(desiredState: DesiredState, { restarts, perMachine }: RestartCou
   return { desiredState, restarts, ...(perMachine === undefined ? {} : { perMachine }) };
 }
 
-function refuseOnMachines(
-  request: CheckedUnitRequest,
-  unit: Unit,
-  { holders }: UnitPlacements,
-): Refused | null {
-  const { name, restart } = request;
-  if (unit.desiredState !== 'launched') {
-    const message = `unit "${name}" is ${unit.desiredState}, not launched: it cannot be restarted on single machines`;
-    return refuse(request, 409, 'not-launched', message);
-  }
-  const machines = typeof restart === 'boolean' ? [] : restart;
-  const missing = machines.filter((machine) => !holders.has(machine));
-  if (missing.length === 0) return null;
-  return refuse(request, 409, 'not-on-machine', `unit "${name}" is not on ${missing.join(', ')}`);
-}
-
 function chooseContent(
   request: CheckedUnitRequest,
   { current, template }: UnitWriteContext,
 ): ParsedUnitFileContent | Refused {
   const given = request.content ?? (current === null || request.replace ? template : null);
   if (current === null) return given ?? refuseMissing(request);
-  const stored = current.file === null ? null : { hash: current.unit.hash, text: current.file };
   if (given !== null && given.hash !== current.unit.hash && !request.replace) {
     const message = `unit "${request.name}" exists with other content`;
     return refuse(request, 409, 'other-content', message);
   }
   if (given !== null) return given;
-  if (stored !== null) return stored;
+  if (current.file !== null) return { hash: current.unit.hash, text: current.file };
   const message = `the content of unit "${request.name}" (${current.unit.hash}) is missing in the store: submit it again`;
   return refuse(request, 409, 'content-missing', message);
 }

@@ -18,30 +18,22 @@ export async function destroyUnits(
   await retryOnConflict(async () => {
     if (remaining.length === 0) return true;
     const stored = await registry.units(remaining);
-    const writes: UnitWrite[] = [];
-    for (const name of remaining) {
-      const current = stored.get(name);
-      if (current === undefined) results.set(name, { name, result: 'absent', revision: 0 });
-      else {
-        const expect = current.unit.modRevision;
-        writes.push({ name, expect, set: null, destroyedBy: origin });
-      }
-    }
+    for (const name of remaining)
+      results.set(name, { name, result: stored.has(name) ? 'conflict' : 'absent', revision: 0 });
+    const found = remaining.flatMap((name) => stored.get(name) ?? []);
+    const writes = found.map(({ unit }): UnitWrite => {
+      return { name: unit.name, expect: unit.modRevision, set: null, destroyedBy: origin };
+    });
     const written = await registry.write(writes);
-    writes.forEach(({ name }, i) => {
-      const result = written[i];
-      results.set(
-        name,
-        result?.type === 'written'
-          ? {
-              name,
-              result: 'destroyed',
-              revision: result.revision,
-              ...renderOwningProject(stored.get(name)?.unit ?? {}),
-              ...(unitFactsOf(name, stored.get(name)?.file).isSticky ? { isSticky: true } : {}),
-            }
-          : { name, result: 'conflict', revision: 0 },
-      );
+    found.forEach(({ unit, file }, i) => {
+      if (written[i]?.type !== 'written') return;
+      results.set(unit.name, {
+        name: unit.name,
+        result: 'destroyed',
+        revision: written[i].revision,
+        ...renderOwningProject(unit),
+        ...(unitFactsOf(unit.name, file).isSticky ? { isSticky: true } : {}),
+      });
     });
     remaining = remaining.filter((name) => results.get(name)?.result === 'conflict');
     return remaining.length === 0 ? true : null;

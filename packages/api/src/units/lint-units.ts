@@ -99,7 +99,7 @@ async function missingCompanions(
   if (stored === null) return new Map();
   const find = (name: string): CompanionUnit | null => {
     const found = stored.get(name);
-    const file = found?.file == null ? null : tryParseUnitFile(found.file);
+    const file = tryParseUnitFile(found?.file);
     if (found === undefined || file === null) return null;
     return { file, isWanted: found.unit.desiredState !== 'inactive' };
   };

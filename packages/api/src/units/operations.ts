@@ -15,7 +15,7 @@ import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
 import { addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
-import { sendJson } from '../http/exchange.ts';
+import { sendJson, jsonLines } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
@@ -227,7 +227,7 @@ async function postWait(exchange: HttpExchange, context: ApiContext): Promise<vo
   const opening = units.cluster();
   const early = await waitByDirectPolling(context, request, opening);
   if (early !== null) {
-    res.writeHead(200, headers).end(asText(early));
+    res.writeHead(200, headers).end(jsonLines(early));
     return;
   }
   const view = await opening;
@@ -238,12 +238,8 @@ async function postWait(exchange: HttpExchange, context: ApiContext): Promise<vo
   const send = (lines: readonly WaitProgressLine[]): void => {
     // Drop progress lines for a client that does not read, or they would fill the memory.
     const isIdle = lines[0]?.type === 'waiting' && res.writableNeedDrain;
-    if (!signal.aborted && !isIdle) res.write(asText(lines));
+    if (!signal.aborted && !isIdle) res.write(jsonLines(lines));
   };
   await waitForUnits({ view, explainer, clock, request, send, signal });
   res.end();
-}
-
-function asText(lines: readonly WaitProgressLine[]): string {
-  return lines.map((line) => `${JSON.stringify(line)}\n`).join('');
 }

@@ -41,8 +41,6 @@ export const noPlacements: UnitPlacements = {
 /** For more units than this a snapshot of the whole cluster is cheaper. */
 const maxPointReads = 10;
 
-const none: ReadonlyMap<string, never> = new Map<string, never>();
-
 /** A holder whose assignment has the last change of the unit. */
 interface Holder {
   readonly machine: string;
@@ -58,11 +56,11 @@ interface Holder {
  */
 export function placementsOf(
   records: UnitWithCopies,
-  live: ReadonlyMap<string, ActiveAndSubState> = none,
+  live?: ReadonlyMap<string, ActiveAndSubState>,
 ): UnitPlacements {
   const down = { failed: new Set<string>(), ended: new Set<string>() };
   for (const { machine, report } of upToDateHolders(records)) {
-    const how = howDown(report, live.get(machine));
+    const how = howDown(report, live?.get(machine));
     if (how !== null) down[how].add(machine);
   }
   const all = currentHolderAssignments(records);
@@ -137,9 +135,9 @@ export async function readPlacements(
     const detail = details[i];
     return detail == null ? [] : [{ ...unitWithCopiesOfDetail(detail), unit }];
   });
-  const states = live === null ? none : await queryLiveUnitStates(copiesToAsk(records), live);
+  const states = live && (await queryLiveUnitStates(copiesToAsk(records), live));
   return new Map(
-    records.map((each) => [each.unit.name, placementsOf(each, states.get(each.unit.name))]),
+    records.map((each) => [each.unit.name, placementsOf(each, states?.get(each.unit.name))]),
   );
 }
 

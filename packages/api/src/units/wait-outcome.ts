@@ -53,6 +53,8 @@ export interface AwaitedUnit extends Omit<UnitWithCopies, 'unit'> {
 
 type Records = AwaitedUnit & UnitWithCopies;
 
+const doneNowhere = { type: 'done', machines: [], hasEnded: false, note: null } as const;
+
 /**
  * Decides whether a unit has reached the state that the client waits for. The outcome `failed`
  * means that it will not reach it without another request.
@@ -87,7 +89,7 @@ function whenGone({ assignments, states }: AwaitedUnit): WaitOutcome {
     if (subState === drainingSubState) return waitsForClients(machine);
     return pending(`${machine} still reports it${problem === null ? '' : `: ${problem}`}`);
   }
-  return { type: 'done', machines: [], hasEnded: false, note: null };
+  return doneNowhere;
 }
 
 function whenPlaced(
@@ -114,12 +116,7 @@ function whenPlaced(
   const note = skippedNote(all.filter((each) => !placed.includes(each)));
   if (placed.length === 0) {
     if (subject.isGlobal && !subject.hasMatchingMachine) {
-      return {
-        type: 'done',
-        machines: [],
-        hasEnded: false,
-        note: note ?? 'no machine matches it',
-      };
+      return { ...doneNowhere, note: note ?? 'no machine matches it' };
     }
     return { isUnplaced: true, ...pending('not placed on any machine yet') };
   }

@@ -161,20 +161,18 @@ class Wait {
    * because it is expensive.
    */
   #withReasons(pending: readonly PendingEntry[]): Example[] {
-    const isExplained = (unit: string): boolean => {
-      return this.#unplaced.has(unit) || this.#inTurn.has(unit);
-    };
-    const reasons = this.#reasons(pending.map(([unit]) => unit).filter(isExplained));
+    const reasons = this.#reasons(pending.map(([unit]) => unit));
     return pending.map(([unit, why]) => ({ unit, why: reasons.get(unit) ?? why }));
   }
 
   #reasons(units: readonly string[]): ReadonlyMap<string, string> {
     const { view, explainer } = this.#options;
-    if (units.length === 0) return new Map();
+    const turns = units.filter((unit) => this.#inTurn.has(unit));
+    const hasUnplaced = units.some((unit) => this.#unplaced.has(unit));
+    if (turns.length === 0 && !hasUnplaced) return new Map();
     try {
       const snapshot = view.snapshot();
-      const turns = units.filter((unit) => this.#inTurn.has(unit));
-      const pending = turns.length === units.length ? [] : explainer.pending(snapshot);
+      const pending = hasUnplaced ? explainer.pending(snapshot) : [];
       return new Map([
         ...pending
           .filter(({ unit }) => this.#unplaced.has(unit))

@@ -69,7 +69,7 @@ export async function writeUnits(
   await retryOnConflict(async (attempt) => {
     if (remaining.length === 0) return true;
     await assertAllowedDuringHold(registry, remaining);
-    const { stored, changes } = await readStored(registry, remaining);
+    const { stored, changes } = await readStoredUnits(registry, remaining);
     const live = remaining.some(({ startFailed }) => startFailed) ? options : null;
     const placements = await readPlacements(registry, unitsToLocate(remaining, stored), live);
     const context = { stored, changes, placements, kept, origin, requestId };
@@ -149,7 +149,7 @@ export async function dryRunUnits(
 ): Promise<readonly DryRunResult[]> {
   const reader = new CachingUnitFileParser();
   const checked = precheckUnitRequests(requests, reader);
-  const { stored, changes } = await readStored(registry, checked);
+  const { stored, changes } = await readStoredUnits(registry, checked);
   const placements = await readPlacements(registry, unitsToLocate(checked, stored), null);
   const decided = decideAll(checked, templatesOf(checked, stored), {
     stored,
@@ -178,9 +178,9 @@ function unitAfter(decision: Settled, stored: Stored): Pick<DryRunResult, 'unit'
   return { unit: { ...unit, ...pickDefined(set, ['perMachine', 'rolling']) }, file };
 }
 
-async function readStored(
+export async function readStoredUnits(
   registry: UnitRegistry,
-  requests: readonly CheckedUnitRequest[],
+  requests: readonly Pick<CheckedUnitRequest, 'name' | 'template'>[],
 ): Promise<Pick<UnitWriteContext, 'changes'> & { readonly stored: Stored }> {
   const names = [...new Set(requests.flatMap(({ name, template }) => [name, template ?? name]))];
   const [stored, changes] = await Promise.all([
