@@ -18,7 +18,7 @@ import { httpStatusOfError, sendError } from './http/exchange.ts';
 import { HttpError } from './http/http-error.ts';
 import { createPeers } from './http/peers.ts';
 import type { Peers } from './http/peers.ts';
-import { isMutatingRequest } from './http/permission.ts';
+import { isMutatingRequest, whyForbidden } from './http/permission.ts';
 import type { EndpointAccessRule } from './http/permission.ts';
 import { BodyMemoryLimit } from './http/request-body.ts';
 import type { ApiMetricsObserver } from './http/request-observer.ts';
@@ -50,8 +50,6 @@ export interface ApiServerOptions extends Omit<ApiContext, 'peers'> {
 }
 
 export interface ApiServer {
-  /** Answers one request. Never throws. */
-  handle(req: IncomingMessage, res: ServerResponse): void;
   /**
    * Listens on exactly these addresses from now on. If that fails, nothing changes. See
    * `ListenerSet.set`.
@@ -133,7 +131,8 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
         const why = httpStatusOfError(error).status === 503 ? options.refusal?.() : null;
         throw why == null ? error : machineRefusedError(res, why);
       });
-      gate.admit(caller, method, permission);
+      const forbidden = whyForbidden(caller, { method, permission }, access?.role ?? null);
+      if (forbidden !== null) throw new HttpError(403, 'forbidden', forbidden);
       const isLocal = localPaths.has(path) || permission.isForRecovery === true;
       const refusal = isLocal ? null : (options.refusal?.() ?? null);
       if (refusal !== null) throw machineRefusedError(res, refusal);
@@ -169,7 +168,6 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
     await listeners.close();
   };
   return {
-    handle,
     listen: async (addresses, more) => {
       const bound = await listeners.set(addresses, { ...defaults, ...more });
       if (access !== null && more?.tls) {

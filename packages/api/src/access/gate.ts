@@ -8,7 +8,7 @@ import { serverApiUrls } from '../http/cluster-access.ts';
 import type { ClusterAuthServices } from '../http/cluster-access.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { isMutatingRequest, whyForbidden } from '../http/permission.ts';
+import { isMutatingRequest } from '../http/permission.ts';
 import type { EndpointAccessRule } from '../http/permission.ts';
 import { isHttpUpgrade } from '../http/upgrade.ts';
 import { validateBody } from '../v1/check-body.ts';
@@ -69,12 +69,6 @@ export class AccessGate {
     const wanted = req.headers['muster-deployer'];
     if (wanted === undefined) return known;
     return asDeployer(known, validateBody(projectName, wanted, 'the header Muster-Deployer'));
-  }
-
-  /** @throws {HttpError} 403 */
-  admit(caller: Caller, method: string, permission: EndpointAccessRule): void {
-    const why = whyForbidden(caller, { method, permission }, this.#access?.role ?? null);
-    if (why !== null) throw new HttpError(403, 'forbidden', why);
   }
 
   close(): void {

@@ -1,4 +1,4 @@
-import type { ClusterSnapshot, Rebalance, Revision } from '@muster/core';
+import type { Rebalance } from '@muster/core';
 import type { RebalanceBegunBody, RebalanceRequest, RebalanceStoppedBody } from '@muster/protocol';
 import type { PlanningWriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -27,9 +27,9 @@ export async function beginRebalance(
       return { revision, result: 'nothing', rebalance: renderRebalance(snapshot) };
     }
     const record = { origin, limit, atOnce, moved: 0, moves: [] };
-    const written = await write(writer, snapshot, record);
-    if (written === null) return null;
-    return { revision: written, result: 'begun', rebalance: { ...record, end: null } };
+    const written = await writer.units.policy.writeRebalance(record, before?.modRevision ?? 0);
+    if (written.type !== 'written') return null;
+    return { revision: written.revision, result: 'begun', rebalance: { ...record, end: null } };
   });
 }
 
@@ -40,23 +40,13 @@ export function stopRebalance(writer: PlanningWriteContext): Promise<RebalanceSt
     if (rebalance === null) return { revision, result: 'none' };
     if (rebalance.end?.type === 'stopped') return { revision, result: 'ending' };
     const isCleared = hasFailed(rebalance);
-    const { modRevision: _, ...record } = rebalance;
+    const { modRevision, ...record } = rebalance;
     const end = { type: 'stopped' as const, reason: `by ${writer.origin.by}` };
-    const written = await write(writer, snapshot, isCleared ? null : { ...record, end });
-    return written === null
-      ? null
-      : { revision: written, result: isCleared ? 'cleared' : 'ending' };
+    const next = isCleared ? null : { ...record, end };
+    const written = await writer.units.policy.writeRebalance(next, modRevision);
+    if (written.type !== 'written') return null;
+    return { revision: written.revision, result: isCleared ? 'cleared' : 'ending' };
   });
-}
-
-/** Returns the revision of the write, or null after a conflict. */
-async function write(
-  { units }: PlanningWriteContext,
-  { rebalance }: ClusterSnapshot,
-  record: Omit<Rebalance, 'modRevision'> | null,
-): Promise<Revision | null> {
-  const result = await units.policy.writeRebalance(record, rebalance?.modRevision ?? 0);
-  return result.type === 'written' ? result.revision : null;
 }
 
 /** Whether the rebalance has failed and no move is in progress. Only its record is left then. */

@@ -15,7 +15,7 @@ import {
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { validateUnitName } from '../v1/read-request.ts';
+import { unitNameInPath } from '../v1/read-request.ts';
 import { planDataRestore } from './plan-data-restore.ts';
 
 export const dataOperations: OperationsByPath = {
@@ -33,9 +33,9 @@ export const dataOperations: OperationsByPath = {
       query: dataRestoreQuery,
       responses: { 200: dataRestorePlanResponse },
       errors: ['not-found', 'not-now', 'older-version'],
-      handle: async ({ params, query }, context) => {
-        const name = validateUnitName(params['name'] ?? '');
-        const { machine } = validateQuery(dataRestoreQuery, query);
+      handle: async (exchange, context) => {
+        const name = unitNameInPath(exchange);
+        const { machine } = validateQuery(dataRestoreQuery, exchange.query);
         const snapshot = (await context.units.cluster()).snapshot();
         return planDataRestore(snapshot, context.explainer, name, machine);
       },

@@ -95,7 +95,6 @@ class EventOutput {
   readonly #res: ServerResponse;
   readonly #options: EventOutputOptions;
   readonly #closed = new AbortController();
-  readonly #start: EventCursor;
   #position: EventCursor;
   #sentId = '';
   #isBlocked = false;
@@ -103,7 +102,6 @@ class EventOutput {
   constructor(res: ServerResponse, options: EventOutputOptions) {
     this.#res = res;
     this.#options = options;
-    this.#start = options.position;
     this.#position = options.position;
   }
 
@@ -146,7 +144,7 @@ class EventOutput {
   }
 
   #isSeen({ revision, index }: EventBody): boolean {
-    const { revision: seen, index: upTo } = this.#start;
+    const { revision: seen, index: upTo } = this.#options.position;
     return revision < seen || (revision === seen && (upTo === null || index <= upTo));
   }
 

@@ -33,8 +33,8 @@ export function unitEvent(
   const details = recordTransition(change, (each) => pickDefined(each, eventFields.unit));
   const common = { unit, details };
   if (after === null) {
-    const entry = audit.find((each) => each.type === 'destroyed' && each.unit === unit);
-    const origin = entry?.type === 'destroyed' ? entry.origin : null;
+    const destroyed = audit.filter((each) => each.type === 'destroyed');
+    const origin = destroyed.find((each) => each.unit === unit)?.origin;
     const by = origin?.by ?? null;
     const text = sentence(`${unit} was destroyed`, [], by);
     return { ...common, type: 'unit-destroyed', time: origin?.at ?? null, by, text };
@@ -114,10 +114,8 @@ export function assignmentEvent(
   const common = { unit, machine, details };
   const place = shortMachineId(machine);
   if (after === null) {
-    const entry = audit.find((each) => {
-      return each.type === 'withdrawn' && each.unit === unit && each.machine === machine;
-    });
-    const withdrawn = entry?.type === 'withdrawn' ? entry : null;
+    const withdrawals = audit.filter((each) => each.type === 'withdrawn');
+    const withdrawn = withdrawals.find((each) => each.unit === unit && each.machine === machine);
     const reason = withdrawn?.reason ?? null;
     const text = withReason(`${unit} is taken off ${place}`, reason);
     return { ...common, type: 'unit-withdrawn', time: withdrawn?.at ?? null, reason, text };

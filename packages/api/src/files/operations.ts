@@ -1,5 +1,5 @@
 import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/client';
-import { NotFoundError } from '@muster/core';
+import { NotFoundError, getOrCreate } from '@muster/core';
 import { selectedFiles, buildSelection, bundleLimits } from '@muster/core/files';
 import type { Digest, Manifest, BundleStore } from '@muster/core/files';
 import * as schemas from '@muster/protocol/schemas/bundle-schemas';
@@ -199,11 +199,8 @@ async function sendMissing(request: BundleRequest): Promise<void> {
   const gzipped = await transfer.takeUpTo(maxGzippedManifestBytes + 1);
   const manifest = await readManifest(request, gzipped);
   if (request.isLocal) return transfer.send([await ownStore(request).missing(manifest)]);
-  const bundleReplicas = rankReplicasForUpload(
-    (await units.cluster()).snapshot(),
-    digest,
-    self.machineId,
-  );
+  const snapshot = (await units.cluster()).snapshot();
+  const bundleReplicas = rankReplicasForUpload(snapshot, digest, self.machineId);
   // A plan must work without replicas. Report all files as missing, which suits any later replica.
   if (bundleReplicas.length === 0) return transfer.send([buildSelection(manifest, () => true)]);
   const question: BundleOperation<Uint8Array> = {
@@ -297,10 +294,7 @@ class FileStreams {
   /** Runs a stream until it ends. @throws {HttpError} `busy` when a limit is reached */
   run({ role, name }: Caller, stream: () => Promise<void>): Promise<void> {
     if (role !== 'worker') return this.#toOthers.run(stream);
-    const own =
-      this.#byWorker.get(name) ??
-      new StreamLimit(maxStreams - 1, 'streams of files to this worker', 'busy');
-    this.#byWorker.set(name, own);
-    return own.run(() => this.#toWorkers.run(stream));
+    const create = () => new StreamLimit(maxStreams - 1, 'streams of files to this worker', 'busy');
+    return getOrCreate(this.#byWorker, name, create).run(() => this.#toWorkers.run(stream));
   }
 }

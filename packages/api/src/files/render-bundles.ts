@@ -1,4 +1,4 @@
-import { getOrCreate, NotFoundError, templateOf, unitFactsIn } from '@muster/core';
+import { getOrCreate, NotFoundError, templateOrName, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { mayHaveBundles } from '@muster/core/files';
 import type { Bundle, Digest } from '@muster/core/files';
@@ -61,10 +61,9 @@ function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
   );
   const note = (name: string, hash: string): void => {
     if (!hashes.has(hash)) return;
-    const template = templateOf(name);
-    for (const { digest, destination, source } of unitFactsIn(snapshot, template ?? name, hash)
-      .bundles) {
-      const use = { unit: template ?? name, destination: destination ?? source };
+    const unit = templateOrName(name);
+    for (const { digest, destination, source } of unitFactsIn(snapshot, unit, hash).bundles) {
+      const use = { unit, destination: destination ?? source };
       getOrCreate(uses, digest, () => new Map()).set(`${use.unit} ${use.destination}`, use);
     }
   };

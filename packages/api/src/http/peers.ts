@@ -4,7 +4,7 @@ import { checkServerIdentity, createSecureContext } from 'node:tls';
 import type { SecureContext } from 'node:tls';
 import { createApiClient, UnreachableError } from '@muster/client';
 import type { ApiClient, ClientTls } from '@muster/client';
-import { generationFromSerial, messageOf } from '@muster/core';
+import { generationFromSerial, messageOf, getOrCreate } from '@muster/core';
 import type {
   AccessRegistry,
   IdentityView,
@@ -104,23 +104,20 @@ export function createPeers(
     const { secureContext, agents } = poolOf(tls, view);
     // A resumed session would skip the check of the certificate.
     const keeping = { keepAlive: true, timeout: peerKeepAliveMs, maxCachedSessions: 0 };
-    const pool = agents.get(machine) ?? new Agent({ ...checked, secureContext, ...keeping });
-    agents.set(machine, pool);
-    return createApiClient({ ...target, tls: checked, pool });
+    const create = () => new Agent({ ...checked, secureContext, ...keeping });
+    return createApiClient({ ...target, tls: checked, pool: getOrCreate(agents, machine, create) });
   };
 }
 
 /** Only a handshake notices a revocation, so the pool is replaced when a certificate changes. */
 function poolOf(tls: TlsMaterial, view: IdentityView): Pool {
-  const known = pools.get(tls);
-  if (known !== undefined) return known;
-  const pool = { secureContext: createSecureContext(tls), agents: new Map<string, Agent>() };
-  pools.set(tls, pool);
-  const unsubscribe = view.onChange(() => {
-    pools.delete(tls);
-    unsubscribe();
+  return getOrCreate(pools, tls, () => {
+    const unsubscribe = view.onChange(() => {
+      pools.delete(tls);
+      unsubscribe();
+    });
+    return { secureContext: createSecureContext(tls), agents: new Map() };
   });
-  return pool;
 }
 
 /**

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { NotFoundError } from '@muster/core';
-import type { UnitInspector, UnitRegistry } from '@muster/core';
+import type { UnitRegistry } from '@muster/core';
 import { machineUsageResponse } from '@muster/protocol/schemas/machine-responses';
 import { unitStatusQuery, journalQuery } from '@muster/protocol/schemas/queries';
 import { perServer } from '../http/context.ts';
@@ -99,8 +99,6 @@ export const systemdQueryOperations: OperationsByPath = {
   },
 };
 
-const text = 'text/plain; charset=utf-8';
-
 /** Answers for a unit of this machine, or forwards the request to the machine that has the unit. */
 async function inspectUnit(
   what: 'status' | 'journal',
@@ -130,18 +128,15 @@ async function inspectLocalUnit(
   const { inspector } = projectScopedContext(context, exchange);
   const name = unitNameInPath(exchange);
   const query = readJournalQuery(exchange.query);
+  const head = { status: 200, contentType: inspection.contentType };
   if (what === 'status') {
-    const pieces = statusOf(inspector, name);
-    return sendStream(exchange, pieces, { status: 200, contentType: text, follow: false });
+    const pieces = [Buffer.from(await inspector.status(name))];
+    return sendStream(exchange, pieces, { ...head, follow: false });
   }
   await journals(context).run(() => {
     const pieces = inspector.journal(name, query, exchange.signal);
-    return sendStream(exchange, pieces, { status: 200, contentType: text, follow: query.follow });
+    return sendStream(exchange, pieces, { ...head, follow: query.follow });
   });
-}
-
-async function* statusOf(inspector: UnitInspector, name: string): AsyncGenerator<Uint8Array> {
-  yield Buffer.from(await inspector.status(name));
 }
 
 async function findMachine(name: string, registry: UnitRegistry): Promise<string> {

@@ -225,6 +225,5 @@ function warningsOf(
 export function projectLimitsOf(snapshot: ClusterSnapshot, project: string): StoredLimits | null {
   const limits = allProjectLimits(snapshot).get(project);
   if (limits !== null) return limits ?? null;
-  const message = `the record limits/${project} does not parse: mend it with etcdctl`;
-  throw new HttpError(409, 'refused', message);
+  refuse(`the record limits/${project} does not parse: mend it with etcdctl`);
 }

@@ -4,6 +4,7 @@ import {
   getOrCreate,
   tryParseUnitFile,
   unreservedImageBytes,
+  pluralize,
 } from '@muster/core';
 import type { ClusterSnapshot, DiskImage, UnitFile } from '@muster/core';
 import { hasProjectPrefix, quotaUsageOf } from '@muster/core/confinement';
@@ -43,17 +44,15 @@ export function projectQuotaUsage(
 
 /** Returns a phrase such as `9G of memory, and its quota is 8G`. */
 export function overQuotaPhrase(limits: ProjectLimits, sum: Sum, amount: number): string {
+  const bytesOf = (what: string) => [
+    `${formatBytes(amount, 'up')} of ${what}`,
+    formatBytes(limits[sum] ?? 0, 'down'),
+  ];
   const [used, quota] = {
-    memoryBytes: [
-      `${formatBytes(amount, 'up')} of memory`,
-      formatBytes(limits.memoryBytes, 'down'),
-    ],
-    diskBytes: [
-      `${formatBytes(amount, 'up')} of disk images`,
-      formatBytes(limits.diskBytes ?? 0, 'down'),
-    ],
+    memoryBytes: bytesOf('memory'),
+    diskBytes: bytesOf('disk images'),
     milliCpus: [`${amount / 1000} CPUs`, limits.milliCpus / 1000],
-    units: [amount === 1 ? '1 unit' : `${amount} units`, limits.units],
+    units: [pluralize(amount, 'unit'), limits.units],
   }[sum];
   return `${used}, and its quota is ${quota}`;
 }

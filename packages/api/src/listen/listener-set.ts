@@ -213,7 +213,7 @@ export class ListenerSet {
 /** A change of the listeners in progress. `undo` restores the old ones after a failure. */
 class Change {
   /** The listeners after the change. Inherited sockets come last. */
-  listeners: Listeners = new Map();
+  readonly listeners: Listeners = new Map();
   readonly #before: Listeners;
   readonly #options: ListenOptions;
   readonly #createListener: (isForReaders: boolean) => Listener;
@@ -245,21 +245,19 @@ class Change {
         this.#refusePlainTcp(listener.address, `, the inherited ${socket.name},`);
       this.#inherited.set(key, listener);
     }
-    this.listeners = new Map(this.#inherited);
   }
 
   async open(wanted: readonly ListenAddress[]): Promise<void> {
-    const opened: Listeners = new Map();
     const keys = new Set(wanted.map(formatListenAddress));
     for (const address of wanted) {
       const key = formatListenAddress(address);
       this.#refusePlainTcp(address, '');
-      if (opened.has(key) || this.#isInherited(address)) continue;
+      if (this.listeners.has(key) || this.#isInherited(address)) continue;
       const kept = this.#before.get(key);
       if (kept?.isReachable === false) await this.#discard(kept);
-      opened.set(key, kept?.isReachable ? kept : await this.#openAt(address, keys));
+      this.listeners.set(key, kept?.isReachable ? kept : await this.#openAt(address, keys));
     }
-    this.listeners = new Map([...opened, ...this.#inherited]);
+    for (const [key, listener] of this.#inherited) this.listeners.set(key, listener);
   }
 
   async openReadSocket(): Promise<void> {

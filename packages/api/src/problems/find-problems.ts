@@ -4,14 +4,14 @@ import { renderProjects, stuckRollingUpdates } from '../projects/render-projects
 import { renderAbsentMachines } from '../render/absent-machines.ts';
 import { renderStates } from '../render/render.ts';
 
-type Known = Pick<
+export type ProblemSources = Pick<
   Parameters<typeof clusterProblemsOf>[0],
   'snapshot' | 'now' | 'silentSince' | 'survey'
 >;
 
 /** Returns all problems of the cluster. It is expensive, because it reads every unit. */
 export function findClusterProblems(
-  known: Known,
+  known: ProblemSources,
   explainer: PlacementExplainer,
   stuck = stuckRollingUpdates(known.snapshot, explainer),
 ): ReturnType<typeof clusterProblemsOf> {

@@ -12,6 +12,7 @@ import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { stuckRollingUpdates } from '../projects/render-projects.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { findClusterProblems } from './find-problems.ts';
+import type { ProblemSources } from './find-problems.ts';
 
 /** These limits keep the response small, however much is wrong. */
 const maxProblems = 100;
@@ -27,11 +28,7 @@ const keptMs = 1000;
 /** The timeout for a first survey of the servers. A rebooting server would not respond anyway. */
 const surveyLimitMs = { usual: 5000, duringReboot: 200 };
 
-interface Rendered {
-  readonly snapshot: ClusterSnapshot;
-  readonly now: number;
-  readonly silentSince: number | null;
-  readonly survey: ServerSurvey | undefined;
+interface Rendered extends ProblemSources {
   readonly judged: Judged;
   readonly text: Buffer;
 }

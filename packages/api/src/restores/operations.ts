@@ -14,6 +14,7 @@ import {
   twoClustersRemedy,
 } from '@muster/core/recovery';
 import type { KeptUnitRelocation } from '@muster/core/recovery';
+import { pickDefined } from '@muster/protocol';
 import type {
   AcceptRestoreRequest,
   KeptCopiesReleasedBody,
@@ -193,12 +194,7 @@ function renderRestore(snapshot: ClusterSnapshot, refusal: string | null): Resto
   const known = [...(restore?.machines ?? []), ...machines.values()];
   const common = {
     revision,
-    restore: restore && {
-      id: restore.id,
-      savedAt: restore.savedAt,
-      at: restore.at,
-      hold: restore.hold,
-    },
+    restore: restore && pickDefined(restore, ['id', 'savedAt', 'at', 'hold']),
     hostnames: Object.fromEntries(known.map(({ id, hostname }) => [id, hostname])),
     credentials: keptCredentials(snapshot),
   };

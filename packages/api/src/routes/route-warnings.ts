@@ -25,9 +25,7 @@ export function routeWarnings(
   const certificateOf = certificateFinder(snapshot.credentials, 0);
   for (const { name, facts } of routed) {
     const secure = (facts.routing.routes ?? []).filter(({ isPlain }) => !isPlain);
-    const hosts = [...new Set(secure.map(({ host }) => host))].filter(
-      (host) => !certificateOf(host),
-    );
+    const hosts = hostsOf(secure).filter((host) => !certificateOf(host));
     const subject = hosts.length > 1 ? `each of ${shortList(hosts)}` : hosts[0];
     if (unserved !== null) warnings.set(name, unserved);
     else if (subject !== undefined)

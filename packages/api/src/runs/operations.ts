@@ -17,7 +17,7 @@ import type { HttpExchange } from '../http/exchange.ts';
 import { assertHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { validateUnitName } from '../v1/read-request.ts';
+import { unitNameInPath } from '../v1/read-request.ts';
 import { candidateUnitNames, chooseCopyForRun, resolveRunTarget } from './choose-place.ts';
 import { connectToRunner, isTooOldForRuns, peerClientOf } from './reach-runner.ts';
 import type { RemoteRunStarter, RemoteRunContext } from './reach-runner.ts';
@@ -94,11 +94,9 @@ export const runOperations: OperationsByPath = {
   },
 };
 
-function targetOf({ params, query }: HttpExchange): { name: string; only: string | undefined } {
-  return {
-    name: validateUnitName(params['name'] ?? ''),
-    only: validateQuery(execMachineQuery, query).machine,
-  };
+function targetOf(exchange: HttpExchange): { name: string; only: string | undefined } {
+  const name = unitNameInPath(exchange);
+  return { name, only: validateQuery(execMachineQuery, exchange.query).machine };
 }
 
 async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<void> {

@@ -105,7 +105,10 @@ export async function previewReboot(
   const { explainer, clock } = context;
   const { machine: id, isForced, rebooted } = asked;
   const known = snapshot.machines.get(id);
-  const etcdMembers = known && (await membersOn(context, known));
+  // The machine's own record has its members of etcd only when it needs a reboot.
+  const etcdMembers =
+    known &&
+    (known.system?.etcdMembers ?? (await context.membersOn?.(known).catch(() => undefined)));
   const isNeeded = etcdMembers !== undefined && etcdMembers.length > 0;
   const members = isNeeded ? await context.members?.probe().catch(() => null) : null;
   const now = { at: clock.now(), members: members ?? null };
@@ -120,18 +123,6 @@ export async function previewReboot(
   const requested = withReboots(withMembers(latest, id, etcdMembers), [id], { writer, isForced });
   const step = explainer.reboots(requested, now).get(id);
   return { ...plan, obstacle: step?.isWaiting === true ? step.why : null };
-}
-
-/**
- * Returns the ids of a machine's members of etcd, or undefined if they are unknown. The machine's
- * own record has them only when it needs a reboot.
- */
-async function membersOn(
-  context: ApiContext,
-  machine: Machine,
-): Promise<readonly string[] | undefined> {
-  if (machine.system?.etcdMembers !== undefined) return machine.system.etcdMembers;
-  return context.membersOn?.(machine).catch(() => undefined);
 }
 
 function withMembers(

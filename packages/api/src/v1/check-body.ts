@@ -8,6 +8,8 @@ import type { BodyOf, ValidationMessages } from '@muster/protocol/schemas/schema
 import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
 
+type Schema = TSchema & ValidationMessages;
+
 /**
  * Validates a body against a schema, and returns it with its type.
  * @param name - what the message calls the body itself
@@ -56,7 +58,7 @@ interface Root {
 
 function describe(error: ValueError, root: Root): string {
   const { type, path, value } = error;
-  const schema: TSchema & ValidationMessages = error.schema;
+  const schema: Schema = error.schema;
   if (type === ValueErrorType.ObjectAdditionalProperties) {
     return describeUnknownKey(path, schema, root);
   }
@@ -66,11 +68,7 @@ function describe(error: ValueError, root: Root): string {
   return `${shownPath(path, root)} ${faultIn(schema, { type, value })}`;
 }
 
-function describeUnknownKey(
-  path: string,
-  schema: TSchema & ValidationMessages,
-  root: Root,
-): string {
+function describeUnknownKey(path: string, schema: Schema, root: Root): string {
   const end = path.lastIndexOf('/');
   const key = unescapeKey(path.slice(end + 1));
   if (schema.keyFault !== undefined) return schema.keyFault(key);
@@ -97,10 +95,7 @@ function errorOfVariant({ errors, path }: ValueError): ValueError | null {
   return null;
 }
 
-function faultIn(
-  schema: TSchema & ValidationMessages,
-  { type, value }: Pick<ValueError, 'type' | 'value'>,
-): string {
+function faultIn(schema: Schema, { type, value }: Pick<ValueError, 'type' | 'value'>): string {
   const isEmpty =
     type === ValueErrorType.ArrayMinItems || type === ValueErrorType.ObjectMinProperties;
   if (isEmpty && schema.emptyFault !== undefined) return schema.emptyFault();
@@ -108,18 +103,13 @@ function faultIn(
   if (schema.fault !== undefined) return schema.fault(value);
   if (schema['anyOf'] !== undefined) return faultIn(schema['anyOf'][0], { type, value });
   if (schema['enum'] !== undefined) return `must be one of ${schema['enum'].join(', ')}`;
-  switch (schema['type']) {
-    case 'array':
-      return 'must be an array';
-    case 'boolean':
-      return 'must be true or false';
-    case 'integer':
-      return `must be a whole number, ${schema['minimum']} or more`;
-    case 'object':
-      return 'must be an object';
-    default:
-      return 'must be a string';
-  }
+  const expected: Readonly<Record<string, string>> = {
+    array: 'an array',
+    boolean: 'true or false',
+    integer: `a whole number, ${schema['minimum']} or more`,
+    object: 'an object',
+  };
+  return `must be ${expected[schema['type']] ?? 'a string'}`;
 }
 
 /** Turns the JSON pointer `/units/3/name` into `units[3].name`. */
