@@ -155,29 +155,28 @@ class YamlWalk implements RawSettings {
   #setting(key: ConfigKey, node: unknown, where: string): void {
     const value = this.#resolve(node);
     if (isEmpty(value)) return;
-    const items = this.#items(configKeys[key].kind, value);
-    if (items !== null) {
+    const { kind, expected } = configKeys[key];
+    const items = this.#items(kind, value);
+    if (items?.every((item) => item !== null)) {
       this.settings.set(key, { where, items });
       return;
     }
-    const { kind, expected } = configKeys[key];
     const shape = { text: '', list: 'a list of ', map: 'a map of ' }[kind];
     this.problems.push(`${where}: ${key} is ${describe(value)}; expected ${shape}${expected}`);
   }
 
-  /** Returns the node's texts, or null if the node is not of the expected kind. */
-  #items(kind: 'text' | 'list' | 'map', node: Node | null): readonly string[] | null {
-    if (kind === 'text') return isScalar(node) ? [String(node.value)] : null;
+  /** Returns the node's texts. Null stands for a node or item that is not of the expected kind. */
+  #items(kind: 'text' | 'list' | 'map', node: Node | null): (string | null)[] | null {
+    if (kind === 'text') return [scalarText(node)];
     if (kind === 'list') {
       if (!isSeq(node) || node.items.length === 0) return null;
-      return allOrNull(node.items.map((item) => scalarText(this.#resolve(item))));
+      return node.items.map((item) => scalarText(this.#resolve(item)));
     }
     if (!isMap(node)) return null;
-    const pairs = node.items.map(({ key, value }) => {
+    return node.items.map(({ key, value }) => {
       const [name, text] = [scalarText(this.#resolve(key)), scalarText(this.#resolve(value))];
       return name === null || text === null ? null : `${name}=${text}`;
     });
-    return allOrNull(pairs);
   }
 
   #resolve(node: unknown): Node | null {
@@ -188,11 +187,6 @@ class YamlWalk implements RawSettings {
 
 function scalarText(node: Node | null): string | null {
   return isScalar(node) ? String(node.value) : null;
-}
-
-function allOrNull(items: readonly (string | null)[]): readonly string[] | null {
-  const present = items.filter((item) => item !== null);
-  return present.length === items.length ? present : null;
 }
 
 function isEmpty(node: Node | null): boolean {

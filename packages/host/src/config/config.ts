@@ -98,14 +98,12 @@ type DecodedConfig = Pick<LoadedConfig, 'misread'> & { readonly text: string };
 
 /** Returns null if there is no file and `--config` names none. */
 async function readConfigFile(path: string, required: boolean): Promise<DecodedConfig | null> {
-  try {
-    return decodeConfig(path, await readFileWithSizeLimit(path));
-  } catch (cause) {
-    if (cause instanceof ConfigError) throw cause;
+  const bytes = await readFileWithSizeLimit(path).catch((cause: unknown) => {
     const code = errorCode(cause);
     if (code === 'ENOENT' && !required) return null;
     throw new ConfigError([`cannot read the configuration file ${path} (${code})`], { cause });
-  }
+  });
+  return bytes && decodeConfig(path, bytes);
 }
 
 /** @throws {ConfigError} for UTF-16 without a byte-order mark, or NUL bytes outside comments */

@@ -82,13 +82,9 @@ class Reader {
       this.problems.push(`${setting?.where}: ${what}; expected ${spec.expected}`);
     });
   }
-
-  /** @returns null if the value is `off` */
-  unlessOff(key: 'etcd.compact' | 'agent.offline'): number | null {
-    const value = this.get(key);
-    return value === 'off' ? null : value;
-  }
 }
+
+const unlessOff = <T>(value: T | 'off'): T | null => (value === 'off' ? null : value);
 
 function readConfig(reader: Reader, input: RawConfigSources): Config {
   const { dev } = input.flags;
@@ -101,12 +97,12 @@ function readConfig(reader: Reader, input: RawConfigSources): Config {
     etcd: {
       endpoints: reader.get('etcd.endpoints'),
       prefix: reader.get('etcd.prefix'),
-      compactMs: reader.unlessOff('etcd.compact'),
+      compactMs: unlessOff(reader.get('etcd.compact')),
       tls: readEtcdTls(reader),
     },
     machine: {
       address: reader.get('machine.address'),
-      hosts: hosts === 'off' ? null : hosts,
+      hosts: unlessOff(hosts),
       metadata: Object.fromEntries(reader.get('machine.metadata')),
       reserve: {
         milliCpus: reader.get('machine.reserve.cpu'),
@@ -120,7 +116,7 @@ function readConfig(reader: Reader, input: RawConfigSources): Config {
       enabled: reader.get('agent.enabled'),
       pollMs: reader.get('agent.poll'),
       awaySeconds: reader.get('agent.away'),
-      offlineMs: reader.unlessOff('agent.offline'),
+      offlineMs: unlessOff(reader.get('agent.offline')),
       manager,
     },
     backups: {
@@ -178,15 +174,13 @@ function readApi(reader: Reader, runtime: string): Config['api'] {
   const ca = reader.get('api.tls.ca');
   const cert = reader.get('api.tls.cert');
   const key = reader.get('api.tls.key');
-  if (ca !== null && cert !== null && key !== null) {
-    return { listen, insecure, tls: { ca, cert, key }, tokenLimit };
-  }
+  const tls = ca !== null && cert !== null && key !== null ? { ca, cert, key } : null;
   const missing = Object.entries({ ca, cert, key }).filter(([, value]) => value === null);
-  if (missing.length < 3) {
+  if (tls === null && missing.length < 3) {
     const names = missing.map(([name]) => `api.tls.${name}`).join(' and ');
     reader.problems.push(`${names} is not set, but other keys of api.tls are`);
   }
-  return { listen, insecure, tls: null, tokenLimit };
+  return { listen, insecure, tls, tokenLimit };
 }
 
 /** Finds values that are valid by themselves but contradict each other. */

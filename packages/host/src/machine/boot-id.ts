@@ -22,13 +22,11 @@ const timeoutMs = 20_000;
  */
 export async function readBootId(): Promise<string> {
   const path = '/proc/sys/kernel/random/boot_id';
-  try {
-    // In a container of systemd-nspawn, this is the id of the container.
-    return composeBootId((await readFile(path, 'utf8')).trim(), await readSoftReboots());
-  } catch (error) {
-    if (error instanceof FactsError) throw error;
-    throw new FactsError(`cannot read ${path} (${errorCode(error)})`, { cause: error });
-  }
+  // In a container of systemd-nspawn, this is the id of the container.
+  const kernelId = await readFile(path, 'utf8').catch((cause: unknown) => {
+    throw new FactsError(`cannot read ${path} (${errorCode(cause)})`, { cause });
+  });
+  return composeBootId(kernelId.trim(), await readSoftReboots());
 }
 
 /** Without soft reboots this returns the plain kernel boot id, as older versions stored it. */

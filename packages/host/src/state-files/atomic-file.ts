@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { open, readFile, rename, rm } from 'node:fs/promises';
+import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { fallbackOnErrorCodes } from '../runtime/error-code.ts';
 
@@ -10,7 +10,7 @@ import { fallbackOnErrorCodes } from '../runtime/error-code.ts';
  */
 export async function writeFileAtomically(
   path: string,
-  text: string | Uint8Array,
+  content: string | Uint8Array | AsyncIterable<Uint8Array>,
   access: number | { readonly mode: number; readonly gid: number },
   temporary = `${path}.${randomUUID()}.tmp`,
 ): Promise<void> {
@@ -21,7 +21,7 @@ export async function writeFileAtomically(
         await file.chown(-1, access.gid);
         await file.chmod(access.mode);
       }
-      await file.writeFile(text);
+      await writeFile(file, content);
       await file.sync();
     } finally {
       await file.close();
