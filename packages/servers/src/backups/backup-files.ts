@@ -1,7 +1,7 @@
-import { mkdir, mkdtemp, open, readdir, rename, rm, rmdir, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { groupBy } from '@muster/core';
-import { syncDirectory, fallbackOnErrorCodes } from '@muster/host';
+import { fallbackOnErrorCodes, writeFileAtomically } from '@muster/host';
 
 /** An automatic backup, named like `000017-2026-03-01T14.05Z.backup`, plus `.age` if encrypted. */
 export interface SavedBackup {
@@ -63,22 +63,11 @@ export async function saveBackup(
   const number = String((newest?.number ?? 0) + 1).padStart(6, '0');
   const time = new Date(now).toISOString().slice(0, 16).replace(':', '.');
   const name = `${number}-${time}Z.backup${isEncrypted ? '.age' : ''}`;
-  // With a fixed name, the next backup overwrites a partial file that a crash has left.
+  // With a fixed name, the next backup removes a partial file that a crash has left.
   const partial = join(directory, '.partial');
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  try {
-    const file = await open(partial, 'w', 0o600);
-    try {
-      await writeFile(file, chunks);
-      await file.sync();
-    } finally {
-      await file.close();
-    }
-    await rename(partial, join(directory, name));
-  } finally {
-    await rm(partial, { force: true });
-  }
-  await syncDirectory(directory);
+  await rm(partial, { force: true });
+  await writeFileAtomically(join(directory, name), chunks, 0o600, partial);
   for (const old of expiredBackups(await listBackups(state))) await rm(join(directory, old.name));
   return name;
 }

@@ -74,7 +74,6 @@ test('etcd listens only on a socket that its owner can reach, and ends on reques
   expect(inodes.size).toBeGreaterThan(0);
   expect(open).toEqual([]);
   await etcd.stop();
-  await etcd.exited;
   await expect(isProcessRunning(process)).resolves.toBe(false);
 });
 

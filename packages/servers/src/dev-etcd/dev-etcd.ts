@@ -20,10 +20,8 @@ class DevEtcdError extends MusterError {
 export interface DevEtcd {
   /** A unix socket. Only users who may enter the state directory can connect. */
   readonly endpoint: string;
-  /** Stops etcd without restarting it. */
+  /** Resolves when etcd has ended. Until this call, it is restarted whenever it ends. */
   stop(): Promise<void>;
-  /** Resolves when etcd has ended after `stop`. Until then it is restarted whenever it ends. */
-  readonly exited: Promise<void>;
 }
 
 interface DevEtcdOptions extends ClockAndLog {
@@ -48,7 +46,7 @@ export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await chmod(directory, 0o700);
   const record = join(directory, 'etcd.pid');
-  await stopOrphanedEtcd({ path: record, directory, clock, log });
+  await stopOrphanedEtcd(record, directory, options);
 
   const launch = async (): Promise<EtcdChild> => {
     // An etcd that was killed leaves its sockets behind, and the next one could not listen on them.
@@ -68,7 +66,6 @@ export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
       stopping.abort();
       await exited;
     },
-    exited,
   };
 }
 

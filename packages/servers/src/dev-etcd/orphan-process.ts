@@ -1,5 +1,5 @@
 import { readFile, readlink, realpath, rm } from 'node:fs/promises';
-import type { Clock, Log } from '@muster/core';
+import type { Clock, ClockAndLog } from '@muster/core';
 import {
   errorCode,
   readFileIfPresent,
@@ -17,13 +17,11 @@ export async function writePidFile(path: string, pid: number): Promise<void> {
  * Stops the recorded process if it still runs in `directory`: with SIGTERM, and after 5 s with
  * SIGKILL. Another process that has got the same pid is not touched.
  */
-export async function stopOrphanedEtcd(options: {
-  readonly path: string;
-  readonly directory: string;
-  readonly clock: Clock;
-  readonly log: Log;
-}): Promise<void> {
-  const { path, directory, clock, log } = options;
+export async function stopOrphanedEtcd(
+  path: string,
+  directory: string,
+  { clock, log }: ClockAndLog,
+): Promise<void> {
   const orphan = parseIdentity(await readFileIfPresent(path));
   if (orphan !== null && (await isProcessRunning(orphan)) && (await runsIn(orphan, directory))) {
     log.warn({ pid: orphan.pid }, 'etcd of an earlier musterd still runs; it is ended');

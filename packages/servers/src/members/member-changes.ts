@@ -11,7 +11,7 @@ import {
   untilNoWriteIsBlocked,
 } from './stalled-streams.ts';
 
-export interface MemberReconcilerOptions extends Omit<MemberContext, 'state'> {
+export interface MemberReconcilerOptions extends MemberContext {
   readonly isLeading: () => boolean;
 }
 

@@ -9,7 +9,6 @@ import { etcdEndpointAddresses, findEtcdMember } from './plan-members.ts';
 import { WorkerPermissionUpdater } from './worker-permissions.ts';
 
 interface ServerListOptions extends MemberReconcilerOptions {
-  readonly state: string;
   /** Is called whenever etcd denies this machine access, or the machine is being removed. */
   readonly onDenied: () => void;
   /** Is called with the addresses of the etcd servers that this machine has to use. */

@@ -124,7 +124,13 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
     const ticks = repeat(() => this.#tick());
     // Tick on each change, so that the end of a hold is recorded before the agent acts for long.
     registry.agent.onChange(() => ticks.kick());
-    const rounds = this.#serverRounds(hooks);
+    const rounds = new RestoreNoticeLoop({
+      ...this.#options,
+      machines: this.#machines,
+      sender: this.#sender,
+      isLeading: hooks.isLeading,
+      keep: (notice) => this.#follower.take(notice, () => 'works'),
+    });
     this.#rounds = this.#isServer ? repeat((s) => this.#round(rounds, s)) : null;
     this.#loops = this.#rounds === null ? [ticks] : [ticks, this.#rounds];
     return this.#loops;
@@ -231,20 +237,6 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
       throw error;
     });
     if (isUrgent) this.#nextRoundAt = 0;
-  }
-
-  #serverRounds({ isLeading }: MemberHooks): RestoreNoticeLoop {
-    return new RestoreNoticeLoop({
-      ...this.#options,
-      machines: this.#machines,
-      sender: this.#sender,
-      isLeading,
-      keep: (notice) => this.#follower.take(notice, () => 'works'),
-      report: (unrestoredMachines) =>
-        this.#options.health.report({
-          strays: unrestoredMachines.length === 0 ? undefined : unrestoredMachines,
-        }),
-    });
   }
 
   async #askIfDue(): Promise<void> {

@@ -1,7 +1,8 @@
 import type { IdentityView, Machine } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
-import type { RestoreNotice, Restore, UnrestoredMachine } from '@muster/core/recovery';
+import type { RestoreNotice, Restore } from '@muster/core/recovery';
 import { readApiTls, tlsPaths } from '@muster/host';
+import type { LocalServerHealth } from '../health/local-server-health.ts';
 import type { MemberContext } from '../members/member-context.ts';
 import { etcdEndpointAddresses } from '../members/plan-members.ts';
 import { fetchEtcdReport, sendRestoreNotice } from './ask-machines.ts';
@@ -18,7 +19,7 @@ interface RoundOptions extends MemberContext {
   readonly isLeading: () => boolean;
   /** Stores the notice on this server, so that it can pass it on to other machines. */
   readonly keep: (notice: VerifiedNotice) => Promise<unknown>;
-  readonly report: (unrestoredMachines: readonly UnrestoredMachine[]) => void;
+  readonly health: Pick<LocalServerHealth, 'report'>;
 }
 
 /** The request timeout. It exceeds the 3 s that an older musterd without etcd needs to refuse. */
@@ -40,7 +41,7 @@ export class RestoreNoticeLoop {
 
   /** @returns whether the next round should come soon */
   async run(signal: AbortSignal): Promise<boolean> {
-    const { state, membership, registry, admin, sender, machines, keep, report } = this.#options;
+    const { state, membership, registry, admin, sender, machines, keep, health } = this.#options;
     const isLeading = this.#options.isLeading();
     const view = await registry.access.follow();
     const { restore, isAnnounced, revision } = await admin.notices.grounds();
@@ -54,7 +55,7 @@ export class RestoreNoticeLoop {
     await machines.save(known).catch(() => undefined);
     const hasNews = restore !== null || isAnnounced;
     if (!hasNews && !sender.hasHints) {
-      report([]);
+      health.report({ strays: undefined });
       return isJoining;
     }
     const notice = await createRestoreNotice(this.#options, { restore, revision });
@@ -75,7 +76,8 @@ export class RestoreNoticeLoop {
         send: (address, { signed }) => sendRestoreNotice(address, signed, options),
       },
     );
-    report(sender.unrestoredMachines());
+    const strays = sender.unrestoredMachines();
+    health.report({ strays: strays.length === 0 ? undefined : strays });
     return isUrgent || isJoining;
   }
 
