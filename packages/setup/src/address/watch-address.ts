@@ -1,4 +1,4 @@
-import type { Clock, Log } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
 import type { Membership } from '@muster/host';
 import {
   isOwnAddress,
@@ -7,11 +7,9 @@ import {
   readMachineAddress,
 } from '@muster/host';
 
-interface AddressWatch {
+interface AddressWatch extends ClockAndLog {
   /** The address with which the machine has joined. */
   readonly address: string;
-  readonly clock: Clock;
-  readonly log: Log;
   readonly onChange: (isLost: boolean) => Promise<void>;
   readonly hasAddress?: (address: string) => Promise<boolean>;
 }

@@ -176,9 +176,8 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
   }
   if (saved.restore.hasNewKeys === true) {
     await reportNewKeys(setup, membership);
-    return missingBundlesWarning(saved, await listStoredBundles(state)).forEach((line) =>
-      say(line),
-    );
+    for (const line of missingBundlesWarning(saved, await listStoredBundles(state))) say(line);
+    return;
   }
   const { revocations } = saved.restore;
   const machines = saved.restore.machines.filter(({ id }) => !revocations?.carried.includes(id));

@@ -34,12 +34,10 @@ export function evaluateLeave(
   const futureVoters =
     voters.length % 2 === 0 ? others.filter((each) => each.isVoter || each.answers) : voters;
   const needed = futureVoters.length === 0 ? silent : futureVoters.find(({ answers }) => !answers);
-  if (needed?.isRemoved === true && own.answers) {
-    const reason = `server ${needed.hostname} is being removed, and still has its vote; try again in a minute`;
-    return { type: 'refused', reason };
-  }
   if (needed !== undefined && own.answers) {
-    const reason = `server ${needed.hostname} does not answer, so this one is needed; bring it back, or run "musterctl machine forget ${needed.machine}"`;
+    const reason = needed.isRemoved
+      ? `server ${needed.hostname} is being removed, and still has its vote; try again in a minute`
+      : `server ${needed.hostname} does not answer, so this one is needed; bring it back, or run "musterctl machine forget ${needed.machine}"`;
     return { type: 'refused', reason };
   }
   if (futureVoters.length === 0) {
@@ -55,16 +53,14 @@ export function evaluateLeave(
   return { type: 'risky', reason };
 }
 
+export type BundleRecords = Pick<ClusterSnapshot, 'bundles' | 'bundleCopies' | 'bundleReplicas'>;
+
 /**
  * Returns those bundles of a machine that are in use and that no other replica has. Copies on other
  * machines do not count, because a worker could claim to have any bundle.
  */
 export function bundlesWithoutOtherCopy(
-  {
-    bundles,
-    bundleCopies,
-    bundleReplicas,
-  }: Pick<ClusterSnapshot, 'bundles' | 'bundleCopies' | 'bundleReplicas'>,
+  { bundles, bundleCopies, bundleReplicas }: BundleRecords,
   machine: string,
   own: Iterable<Digest>,
 ): Digest[] {

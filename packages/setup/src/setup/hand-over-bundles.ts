@@ -1,9 +1,10 @@
-import type { ClusterSnapshot, Machine } from '@muster/core';
+import type { Machine } from '@muster/core';
 import { bundlesWithoutOtherCopy } from './evaluate-leave.ts';
+import type { BundleRecords } from './evaluate-leave.ts';
 import { SetupError } from './setup.ts';
 import type { Setup } from './setup.ts';
 
-type Records = Pick<ClusterSnapshot, 'bundles' | 'bundleCopies' | 'bundleReplicas'> & {
+type Records = BundleRecords & {
   readonly machines: ReadonlyMap<string, Pick<Machine, 'lacksRoomForTrees'>>;
 };
 

@@ -82,21 +82,15 @@ export async function leave(setup: Setup, request: LeaveRequest): Promise<void> 
   const aside = (await readdir(config.state)).filter((name) =>
     /^(?:etcd|tls)\.old(?:\.\d+)?$/.test(name),
   );
-  for (const name of aside.sort()) {
+  const leftovers = aside.sort().map((name) => {
     const content = name.startsWith('etcd') ? 'data and keys' : 'keys';
-    say(
-      `${join(config.state, name)} has a cluster's ${content}. Remove it when you no longer need it.`,
-    );
-  }
-  if (backups !== null) {
-    say(`${backups} has a cluster's backups and keys. Remove it when you no longer need it.`);
-  }
+    return `${join(config.state, name)} has a cluster's ${content}`;
+  });
+  if (backups !== null) leftovers.push(`${backups} has a cluster's backups and keys`);
   if (store === 'kept') {
-    const directory = bundleStoreDirectory(config.state);
-    say(
-      `${directory} may have the only copy of units' files. Remove it when you no longer need it.`,
-    );
+    leftovers.push(`${bundleStoreDirectory(config.state)} may have the only copy of units' files`);
   }
+  for (const leftover of leftovers) say(`${leftover}. Remove it when you no longer need it.`);
 }
 
 async function dryRun(setup: Setup, { isForced }: LeaveRequest): Promise<void> {
