@@ -66,7 +66,7 @@ export function createMetrics(clock: Clock, registers = new Registry()) {
       contentType: registers.contentType,
       render: () => measureUnits(sources.use).then(() => registers.metrics()),
     },
-    ...loopMetrics(factory, () => sources.agent, clock),
+    ...loopMetrics(factory, sources, clock),
     registry: registryMetrics(factory),
     ...systemdMetrics(factory, () => sources.agent != null),
     api: apiMetrics(factory),
@@ -98,7 +98,7 @@ function addProblemMetrics(factory: MetricFactory, read: MetricSources['problems
 
 function loopMetrics(
   factory: MetricFactory,
-  agent: () => MetricSources['agent'] | undefined,
+  sources: Partial<MetricSources>,
   clock: Clock,
 ): { agent: AgentObserver; scheduler: SchedulerObserver } {
   const passes = factory.counter('muster_loop_passes_total', 'Passes of a reconcile loop.', [
@@ -124,7 +124,7 @@ function loopMetrics(
     'Health check probes. A void probe does not count, as when musterd itself stalled.',
     { type: ['http', 'tcp', 'exec', 'container'], result: ['passed', 'failed', 'void'] },
   );
-  addUnitStates(factory, agent);
+  addUnitStates(factory, sources);
   return {
     agent: {
       passed: passed('agent'),
@@ -135,26 +135,23 @@ function loopMetrics(
   };
 }
 
-function addUnitStates(
-  factory: MetricFactory,
-  agent: () => MetricSources['agent'] | undefined,
-): void {
+function addUnitStates(factory: MetricFactory, sources: Partial<MetricSources>): void {
   const states = ['active', 'activating', 'deactivating', 'failed', 'inactive', 'reloading'];
   const none = new Map(states.map((state) => [state, 0]));
   const help = 'Units on this machine, by their active state in systemd.';
   factory.computedByLabel('active_state', { name: 'muster_agent_units', help }, () => {
-    const counts = agent()?.activeStates();
+    const counts = sources.agent?.activeStates();
     return counts === undefined ? new Map() : new Map([...none, ...counts]);
   });
   factory.computedGauge(
     'muster_agent_units_flapping',
     'Units on this machine with at least 5 unrequested restarts in 10 minutes.',
-    () => agent()?.flapping().length ?? null,
+    () => sources.agent?.flapping().length ?? null,
   );
   factory.computedGauge(
     'muster_agent_units_unhealthy',
     'Units on this machine that are active, but fail their health check.',
-    () => agent()?.unhealthy() ?? null,
+    () => sources.agent?.unhealthy() ?? null,
   );
 }
 
@@ -211,14 +208,6 @@ function addPlanMetrics(factory: MetricFactory, lastPlan: () => SchedulerGauges 
       `Whether the brake has suspended failover, 0 or 1; ${leaderOnly}`,
       (p) => Number(p.isBraked),
     ],
-  });
-  const help = `Machines that are cordoned, or by the state of their drain or reboot; ${leaderOnly}`;
-  factory.computedByLabel(
-    'state',
-    { name: 'muster_scheduler_maintenance_machines', help },
-    () => lastPlan()?.maintenance ?? new Map(),
-  );
-  factory.gaugeTable('muster_scheduler', lastPlan, {
     reboots_needed: [`Machines that need a reboot; ${leaderOnly}`, (p) => p.rebootsNeeded],
     reboot_problems: [
       `Machines whose reboot has stopped the OS updates of their group; ${leaderOnly}`,
@@ -226,6 +215,12 @@ function addPlanMetrics(factory: MetricFactory, lastPlan: () => SchedulerGauges 
     ],
     moves: [`Moves of units under way; ${leaderOnly}`, (p) => p.moves],
   });
+  const help = `Machines that are cordoned, or by the state of their drain or reboot; ${leaderOnly}`;
+  factory.computedByLabel(
+    'state',
+    { name: 'muster_scheduler_maintenance_machines', help },
+    () => lastPlan()?.maintenance ?? new Map(),
+  );
 }
 
 function registryMetrics(factory: MetricFactory): Omit<StoreMetricsObserver, 'contact'> {
