@@ -71,6 +71,24 @@ test('BackupStop=yes restarts the services that require the unit, but repeats no
   await ctl('destroy --yes --project shop');
 });
 
+test('the data of a job with a timer are backed up and restored without running it', async () => {
+  await ctl('credential set pg-backup.env backup.env');
+  await apply('pg', {
+    'dump.service': `[Service]\nType=oneshot\nDynamicUser=yes\nStateDirectory=dump
+ExecStart=sh -c "echo run >>%S/dump/runs"\n[X-Fleet]\nSticky=yes\nBackup=2099-01-01\nBackupStop=yes\n`,
+    'dump.timer': '[Timer]\nOnCalendar=2099-01-01\n[X-Fleet]\nMachineOf=dump.service\n',
+  });
+  const runs = (): Promise<string> => lab.sh(1, 'cat /var/lib/dump/runs');
+  await ctl('run dump');
+  await ctl('data backup dump');
+  await ctl('run dump');
+  expect(await runs()).toBe('run\nrun');
+  await ctl('data restore --yes dump');
+  expect(await runs()).toBe('run');
+  expect(await lab.sh(1, 'systemctl is-active dump.timer')).toBe('active');
+  await ctl('destroy --yes --project pg');
+});
+
 test('an image that cannot grow fails the apply, but not the start after a boot', async () => {
   await apply('log', { 'log.service': sticky('DiskMax=32M') });
   await ctl('stop log');
