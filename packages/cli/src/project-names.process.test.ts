@@ -117,7 +117,9 @@ test('status of a project lists its own problems, and only counts the others', a
   made.report('shop@1.service', { flapping: 6 });
   const { status, out } = await run('status store');
   expect(status).toBe(3);
-  expect(out).toMatch(/State: stuck.*0\/1 healthy, 1 failed.*2\/3 healthy, 1 flapping/s);
+  expect(out).toMatch(
+    /State: stuck.*not healthy.*0\/1 healthy, 1 failed.*2\/3 healthy, 1 flapping/s,
+  );
   expect(out).toMatch(/What is wrong:\n {4}db.service has failed.*203\/EXEC/s);
   expect(out).not.toContain('other.service');
 });

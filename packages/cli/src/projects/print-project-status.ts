@@ -55,6 +55,7 @@ function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions):
   ];
   return [
     ...rolloutSummaryLines(rollout, style.now),
+    ...(units.every(({ isHealthy }) => isHealthy) ? [] : ['  Health: some units are not healthy']),
     ...urls.slice(0, most.urls).map(projectUrlLine),
     ...more(urls.length - most.urls, 'routes'),
     ...trafficLines(status),
