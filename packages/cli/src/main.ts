@@ -17,18 +17,23 @@ import { openTerminal } from './output/terminal.ts';
 import type { Terminal } from './output/terminal.ts';
 import { defineProgram } from './program.ts';
 
+/** These verbs change nothing, and may print without end. */
+const streamingVerbs = ['journal', 'events', 'top', 'list-units', 'fd-forward'];
+
 async function main(): Promise<void> {
   const terminal = openTerminal(process.stdout, process.stderr, process.env);
+  let verb = '';
+  const program = new Command().hook('preSubcommand', (_, command) => void (verb = command.name()));
   process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-    // The process reading our output has exited, as in `musterctl … | head`.
-    if (error.code === 'EPIPE') process.exit(exitStatus.ok);
+    // The reader has exited, as in `musterctl … | head`. Other verbs finish their work silently.
+    if (error.code === 'EPIPE' && streamingVerbs.includes(verb)) process.exit(exitStatus.ok);
+    if (error.code === 'EPIPE') return;
     terminal.printError(`error: cannot write the output: ${describeFsError(error).text}`);
     process.exit(exitStatus.failed);
   });
   // If standard error is closed, messages are lost, but the exit status is still right.
   process.stderr.on('error', () => {});
   const programName = programNameOf(process.argv[1]);
-  const program = new Command();
   const environment = process.env;
   const context = createCommandContext(program, { terminal, environment, programName });
   try {

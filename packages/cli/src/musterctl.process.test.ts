@@ -1,4 +1,5 @@
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { clock, m1, m2, simple, useCliCluster } from './testing/cli-cluster.ts';
@@ -415,4 +416,22 @@ test('a closed pipe is not an error', async () => {
   });
   child.stdout.once('data', () => child.stdout.destroy());
   expect(await ended).toEqual({ code: 0, err: '' });
+});
+
+async function statusWithoutReader(...args: string[]): Promise<unknown> {
+  const child = spawn(process.execPath, [program, ...args], {
+    cwd: dir,
+    env: { MUSTER_ENDPOINT: socket },
+    stdio: ['ignore', 'pipe', 'ignore'],
+  });
+  child.stdout.destroy();
+  return (await once(child, 'close'))[0];
+}
+
+test('a closed pipe ends a watch, but does not turn a failure into a success', async () => {
+  unitFile('web.service', simple);
+  unitFile('far.service', `${simple}[X-Fleet]\nMachineMetadata=at=nowhere\n`);
+  expect(await statusWithoutReader('start', 'web')).toBe(0);
+  expect(await statusWithoutReader('--timeout', '2', 'start', 'web', 'far')).toBe(1);
+  expect(await statusWithoutReader('list-units', '--watch')).toBe(0);
 });

@@ -8,7 +8,7 @@ export interface Terminal {
   print(line: string): void;
   /** Prints a line on standard error. */
   printError(line: string): void;
-  /** Writes bytes to standard output. Resolves when the stream accepts more. */
+  /** Writes bytes to standard output. Resolves when the stream accepts more, or has failed. */
   write(piece: Uint8Array): Promise<void>;
   /**
    * Shows a line on standard error that the next output replaces; null removes it. Does nothing if
@@ -57,8 +57,7 @@ export function openTerminal(
     },
     write: (piece) =>
       new Promise((resolve) => {
-        if (out.write(piece)) resolve();
-        else out.once('drain', resolve);
+        if (out.write(piece, () => resolve())) resolve();
       }),
     progress: (line) => {
       if (!isLive) return;
