@@ -52,3 +52,11 @@ test('a stored file is parsed once, also if it was missing at first', () => {
   expect(read()).not.toBe(first);
   expect(read()).toEqual(first);
 });
+
+test('the name of a Quadlet file orders a rollout like the name of its unit', () => {
+  const text = '[Unit]\nAfter=migrate.container\nBefore=front.pod\n[Container]\nImage=a\n';
+  expect(unitFactsOf('web.service', text).order).toMatchObject({
+    after: ['migrate.service'],
+    before: ['front-pod.service'],
+  });
+});

@@ -23,7 +23,7 @@ import { runtimeOptionsHash } from '../unit-file/compare.ts';
 import { mayRequestCredentials, namedCredentials } from '../unit-file/named-credentials.ts';
 import type { RequestedCredential } from '../unit-file/named-credentials.ts';
 import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
-import { expandSpecifiers, templateOf } from '../unit-file/unit-name.ts';
+import { templateOf } from '../unit-file/unit-name.ts';
 
 /** The properties of a unit file that can only be had by parsing it. */
 type Reading = Readonly<ReturnType<typeof read>>;
@@ -248,10 +248,6 @@ const bindings = ['Requires', 'Requisite', 'BindsTo', 'PartOf'];
 
 function read(name: string, text: string) {
   const file = tryParseUnitFile(text) ?? { options: [] };
-  const unitsIn = (option: string): readonly string[] =>
-    optionValues(file, 'Unit', option).flatMap((value) =>
-      expandSpecifiers(value, name).split(/\s+/),
-    );
   const isInTimer = (option: string): boolean => optionValues(file, 'Timer', option).length > 0;
   const isJob = name.endsWith('.service') && isOneshot(file);
   const hasTrees = file.options.some(({ section }) => section === xFilesSectionName);
@@ -266,8 +262,8 @@ function read(name: string, text: string) {
     jobContent: options && runtimeOptionsHash({ options }),
     ownContent: mark && runtimeOptionsHash(withoutSandbox(mark.project, { options })),
     endsWhenDone: mayEndNormally(file),
-    after: unitsIn('After'),
-    before: unitsIn('Before'),
+    after: readUnitListOption(file, name, 'Unit', ['After']),
+    before: readUnitListOption(file, name, 'Unit', ['Before']),
     triggered: triggeredCompanion(file, name)?.unit ?? null,
     restartedBy: readUnitListOption(file, name, 'Unit', bindings),
     stoppedBy: readUnitListOption(file, name, 'Unit', [...bindings, 'StopPropagatedFrom']),
