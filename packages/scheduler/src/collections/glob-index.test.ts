@@ -19,3 +19,9 @@ test('finds the same items as a comparison with every glob, after any additions 
     }),
   );
 });
+
+test('finds an item once, although another prefix is longer than the name', () => {
+  const index = new GlobIndex();
+  for (const pattern of ['a.service*', 'a-longer-name*']) index.add({ glob: compileGlob(pattern) });
+  expect(index.matching('a.service')).toHaveLength(1);
+});

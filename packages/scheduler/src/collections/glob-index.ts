@@ -25,6 +25,7 @@ export class GlobIndex<T extends { readonly glob: Glob }> {
   matching(name: string): T[] {
     const found: T[] = [];
     for (const length of this.#lengths.keys()) {
+      if (length > name.length) continue;
       for (const item of this.#byStart.of(name.slice(0, length))) {
         if (item.glob.matches(name)) found.push(item);
       }
