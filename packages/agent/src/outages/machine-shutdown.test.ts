@@ -76,3 +76,14 @@ test('the wait ends if systemd does not answer', async () => {
   await clock.advance(2_000);
   expect(seen.end).toBe('unknown');
 });
+
+test('a refused stop does not keep other units running', async () => {
+  const { clock, systemd, seen, begin } = await setUp();
+  systemd.shutdown();
+  await clock.advance(0);
+  for (const name of ['a.service', 'b.service']) await systemd.startByHost(name);
+  systemd.addHostUnit('a.service', 'mask');
+  begin();
+  await clock.advance(1_000);
+  expect(seen.waited.at(-1)).toBe('a.service');
+});

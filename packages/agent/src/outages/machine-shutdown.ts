@@ -53,7 +53,7 @@ export async function waitForUnitsAtShutdown(
       // systemd stops sockets, paths and mounts after all services, and so after musterd.
       const isLast = !up.some(({ name }) => name.endsWith('.service'));
       const toStop = up.filter((unit) => !isDeactivating(unit) && (isLast || unit.job === null));
-      for (const { name } of toStop) await systemd.stop(name, isLast);
+      await Promise.all(toStop.map(({ name }) => systemd.stop(name, isLast)));
     } catch (err) {
       log.debug({ err }, 'cannot list the units that are up');
     }
