@@ -29,6 +29,7 @@ class Daemon {
   readonly running: LiveConfigAndMachine = { config: read(''), machine };
   readonly did: string[] = [];
   readonly lines: Record<string, unknown>[] = [];
+  detected: string | null = '10.0.0.7';
   listenFails: Error | null = null;
   addressFails: Error | null = null;
   publish: () => Promise<void> = () => Promise.resolve();
@@ -43,7 +44,7 @@ class Daemon {
         },
         address: async (configured) => {
           if (this.addressFails !== null) throw this.addressFails;
-          return configured ?? '10.0.0.7';
+          return configured ?? this.detected;
         },
         capacity: async ({ machine: { tasks } }) =>
           tasks === null ? machine.capacity : { ...machine.capacity, tasks },
@@ -146,4 +147,11 @@ test.each<[string, (daemon: Daemon) => Promise<void>, object[]]>([
   expect(daemon.lines.at(-1)?.['msg']).toBe(
     'the configuration was not reloaded; everything is as it was',
   );
+});
+
+test('a machine without a default route keeps its address', async () => {
+  const daemon = new Daemon();
+  daemon.detected = null;
+  await daemon.reload('');
+  expect(daemon.running.machine.address).toBe('10.0.0.1');
 });

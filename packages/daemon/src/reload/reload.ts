@@ -51,7 +51,8 @@ export async function reloadConfig(options: ReloadOptions): Promise<void> {
     }
     const { config, changed, waiting } = planConfigReload(running.config, next);
     const configured = addressUnlessLost(config.machine.address, running.machine);
-    const address = await sources.address(configured);
+    // Without a default route, `watchSystemChanges` decides whether the address is gone.
+    const address = (await sources.address(configured)) ?? running.machine.address;
     const capacity = await sources.capacity(config);
     const apiUrl = await targets.listen(config, address);
     running.config = config;
