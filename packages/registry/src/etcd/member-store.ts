@@ -98,7 +98,7 @@ export class SingleMemberStore implements MemberConnection {
     await this.request('revoke a lease', (client) =>
       client.leaseClient.leaseRevoke({ ID: lease }).catch((error: unknown) => {
         // The lease has already ended, perhaps through an earlier attempt whose response was lost.
-        if (!String(error).includes('lease')) throw error;
+        if (!String(error).includes('lease not found')) throw error;
       }),
     );
   }
