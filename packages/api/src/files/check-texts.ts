@@ -10,10 +10,8 @@ import {
   sourcesWithDigests,
   xFilesSectionName,
 } from '@muster/core/files';
-import { assertOptionsSupported } from '../http/assert-supported.ts';
 import { assertNoUnitRefusals, unitRefusal } from '../http/http-error.ts';
 import type { UnitRefusal } from '../http/http-error.ts';
-import { assertNoConfinementViolations } from '../limits/violations.ts';
 
 /** The normalised unit file that a unit is about to get. */
 export interface NewUnitFile {
@@ -93,19 +91,6 @@ export async function protectBundlesFromGc(
  */
 export function withBundleGcGuard(write: UnitWrite): UnitWrite {
   return mayHaveBundles(write.set?.file ?? '') ? { ...write, needsStoredText: true } : write;
-}
-
-/**
- * Runs all checks for one write with a new unit file, and protects its bundles. Write right after.
- */
-export async function checkFileProtectBundles(
-  units: UnitRegistry,
-  write: UnitWrite,
-): Promise<void> {
-  await assertNoConfinementViolations(units, [write]);
-  await checkSourcesHaveBundles(units, unitFilesOfWrites([write]));
-  await assertOptionsSupported(units, [write]);
-  await protectBundlesFromGc(units, unitFilesOfWrites([write]));
 }
 
 function unboundProblems(texts: readonly NewUnitFile[]): UnitRefusal[] {

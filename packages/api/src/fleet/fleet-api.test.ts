@@ -580,3 +580,16 @@ test('a wiped etcd is reported like an outage', async () => {
     'fleet server unable to communicate with etcd',
   ]);
 });
+
+test('a unit with Backup= is refused, because it would get no backups', async () => {
+  const more = [
+    { section: 'Service', name: 'StateDirectory', value: 'db' },
+    { section: 'X-Fleet', name: 'Sticky', value: 'yes' },
+    { section: 'X-Fleet', name: 'Backup', value: 'daily' },
+  ];
+  const body = { desiredState: 'launched', options: [...options, ...more] };
+  expect(await refused('PUT', '/fleet/v1/units/db.service', { body })).toEqual([
+    409,
+    expect.stringContaining('needs a project'),
+  ]);
+});

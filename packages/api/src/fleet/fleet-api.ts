@@ -2,7 +2,11 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { checkUnitName, InvalidInputError, templateOrName } from '@muster/core';
 import type { Clock, ClusterSnapshot, Revision, StoredUnitDetail } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { checkFileProtectBundles, withBundleGcGuard } from '../files/check-texts.ts';
+import {
+  protectBundlesFromGc,
+  unitFilesOfWrites,
+  withBundleGcGuard,
+} from '../files/check-texts.ts';
 import { requestOrigin } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -11,6 +15,7 @@ import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { metadataAfterPatch, writeMetadata } from '../machines/write-metadata.ts';
 import { deriveCurrentState, unitWithCopiesOfDetail } from '../render/current-state.ts';
 import { writeUnitsClaimingDomains } from '../routes/claim-hosts.ts';
+import { assertNewFilesWork } from '../units/check-in-cluster.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 import type { LiveStateOptions } from '../units/live-states.ts';
 import { noPlacements, readPlacements } from '../units/unit-placements.ts';
@@ -214,8 +219,9 @@ export class FleetApi {
       });
       if (decision.write === null) return decision.status;
       const isNew = decision.write.set?.hash !== current?.unit.hash;
-      if (isNew) await checkFileProtectBundles(units, decision.write);
       const writes = [isNew ? withBundleGcGuard(decision.write) : decision.write];
+      if (isNew) await assertNewFilesWork(units, writes);
+      if (isNew) await protectBundlesFromGc(units, unitFilesOfWrites(writes));
       const isChecked = isNew || (put.desiredState === 'launched' && !isStart);
       const [outcome] = await writeUnitsClaimingDomains(units, writes, isChecked ? writes : []);
       if (outcome?.type !== 'written') return null;

@@ -1,5 +1,5 @@
 import { unitFactsOf, mayRequestCredentials } from '@muster/core';
-import type { UnitRegistry } from '@muster/core';
+import type { UnitRegistry, UnitWrite } from '@muster/core';
 import type { UnitWriteResultBody } from '@muster/protocol';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 import { containerCheck } from './container-refusals.ts';
@@ -33,17 +33,7 @@ export async function validateWritesInCluster(
 ): Promise<WarningsByUnit> {
   const writing = decisions.filter((decision) => decision.type === 'write');
   const fresh = writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
-  await assertNoConfinementViolations(registry, fresh);
-  await checkSourcesHaveBundles(registry, unitFilesOfWrites(fresh));
-  await assertOptionsSupported(registry, fresh);
-  const loose = fresh.find(({ name, set }) => !set.project && unitFactsOf(name, set.file).backup);
-  if (loose !== undefined)
-    throw new HttpError(
-      409,
-      'refused',
-      `Backup= of ${loose.name} needs a project: deploy its directory with musterctl apply`,
-    );
-  await assertOnceWorks(registry, writing);
+  await assertNewFilesWork(registry, fresh);
   const refusals = containerCheckOfWrites(writing)?.((await registry.cluster()).snapshot()) ?? [];
   if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
   const launched = writing
@@ -74,9 +64,22 @@ async function checkRoutes(
   return [...warnings].filter(([, warning]) => unsaid.delete(warning));
 }
 
-async function assertOnceWorks(registry: UnitRegistry, writing: Writing): Promise<void> {
-  const fresh = writing.filter(({ isNewContent }) => isNewContent);
-  const files = new Map(fresh.map(({ write }) => [write.name, write.set.file]));
+/** Makes the checks of new unit files that no client can override. */
+export async function assertNewFilesWork(
+  registry: UnitRegistry,
+  fresh: UnitWrite[],
+): Promise<void> {
+  await assertNoConfinementViolations(registry, fresh);
+  await checkSourcesHaveBundles(registry, unitFilesOfWrites(fresh));
+  await assertOptionsSupported(registry, fresh);
+  const loose = fresh.find(({ name, set }) => !set?.project && unitFactsOf(name, set?.file).backup);
+  if (loose !== undefined)
+    throw new HttpError(
+      409,
+      'refused',
+      `Backup= of ${loose.name} needs a project: deploy its directory with musterctl apply`,
+    );
+  const files = new Map(unitFilesOfWrites(fresh).map(({ name, file }) => [name, file]));
   if (![...files].some(([name, text]) => mayHaveOnceOption(name, text))) return;
   const problem = onceOptionProblem((await registry.cluster()).snapshot(), files);
   if (problem !== null) throw new HttpError(409, 'refused', problem);
