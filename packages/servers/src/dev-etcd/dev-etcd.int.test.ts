@@ -10,8 +10,7 @@ import { createClock } from '../../../host/src/runtime/clock.ts';
 import { startDevEtcd } from './dev-etcd.ts';
 import type { DevEtcd } from './dev-etcd.ts';
 import { isEtcdHealthy } from './etcd-child.ts';
-import { identifyProcess, isProcessRunning } from './orphan-process.ts';
-import type { ProcessIdentity } from './orphan-process.ts';
+import { etcdProcessesIn } from './orphan-process.ts';
 import { startScript } from '../../../host/src/testing/test-process.ts';
 
 const clock = createClock();
@@ -49,15 +48,12 @@ async function until(what: string, holds: () => Promise<boolean>): Promise<void>
   }
 }
 
-function recordedPid(): number {
-  const text = readFileSync(join(directory, 'etcd/etcd.pid'), 'utf8');
-  return Number(/"pid":(\d+)/.exec(text)?.[1]);
-}
+const pids = (): number[] => etcdProcessesIn(join(directory, 'etcd'));
 
-async function recorded(): Promise<ProcessIdentity> {
-  const identity = await identifyProcess(recordedPid());
-  if (identity === null) throw new Error(`etcd ${recordedPid()} is not running`);
-  return identity;
+function runningPid(): number {
+  const [pid, ...others] = pids();
+  if (pid === undefined || others.length > 0) throw new Error(`etcd runs as [${pids().join()}]`);
+  return pid;
 }
 
 test('etcd listens only on a socket that its owner can reach, and ends on request', async () => {
@@ -65,16 +61,16 @@ test('etcd listens only on a socket that its owner can reach, and ends on reques
   expect(etcd.endpoint).toBe(`unix:${directory}/etcd/client.sock:0`);
   await expect(isEtcdHealthy(join(directory, 'etcd'))).resolves.toBe(true);
   expect((await stat(join(directory, 'etcd'))).mode & 0o777).toBe(0o700);
-  const process = await recorded();
-  const inodes = await socketInodes(process.pid);
+  const pid = runningPid();
+  const inodes = await socketInodes(pid);
   const tcp = ['tcp', 'tcp6', 'udp', 'udp6'].flatMap((table) =>
-    readFileSync(`/proc/${process.pid}/net/${table}`, 'utf8').split('\n').slice(1),
+    readFileSync(`/proc/${pid}/net/${table}`, 'utf8').split('\n').slice(1),
   );
   const open = tcp.filter((line) => inodes.has(line.trim().split(/\s+/)[9] ?? ''));
   expect(inodes.size).toBeGreaterThan(0);
   expect(open).toEqual([]);
   await etcd.stop();
-  await expect(isProcessRunning(process)).resolves.toBe(false);
+  expect(pids()).toEqual([]);
 });
 
 async function socketInodes(pid: number): Promise<ReadonlySet<string>> {
@@ -89,11 +85,11 @@ async function socketInodes(pid: number): Promise<ReadonlySet<string>> {
 
 test('an etcd that has died is restarted with its data', async () => {
   const etcd = await start();
-  const first = await recorded();
-  process.kill(first.pid, 'SIGKILL');
+  const first = runningPid();
+  process.kill(first, 'SIGKILL');
   await until('another etcd answers', async () => {
     const healthy = await isEtcdHealthy(join(directory, 'etcd'));
-    return healthy && recordedPid() !== first.pid;
+    return healthy && !pids().includes(first);
   });
   expect(messages).toContain('etcd ended; it is started again');
   await etcd.stop();
@@ -101,8 +97,8 @@ test('an etcd that has died is restarted with its data', async () => {
 
 test('a stop during a restart ends etcd permanently', async () => {
   const etcd = await start();
-  const first = await recorded();
-  process.kill(first.pid, 'SIGKILL');
+  const first = runningPid();
+  process.kill(first, 'SIGKILL');
   await until('its end was noticed', async () =>
     messages.includes('etcd ended; it is started again'),
   );
@@ -112,36 +108,35 @@ test('a stop during a restart ends etcd permanently', async () => {
 
 test('etcd ends with a musterd that is killed', async () => {
   const child = await musterd();
-  const etcd = await recorded();
+  const etcd = runningPid();
   child.kill('SIGKILL');
   await once(child, 'close');
-  await until('the orphaned etcd has ended', async () => !(await isProcessRunning(etcd)));
+  await until('the orphaned etcd has ended', async () => !pids().includes(etcd));
 });
 
+/** Starts a process with this name that ignores SIGTERM, and ends with its standard input. */
+async function stubborn(name: string, cwd: string) {
+  await mkdir(cwd, { recursive: true });
+  const script = `printf ${name} >/proc/self/comm; trap "" TERM; echo deaf; read`;
+  const child = spawn('bash', ['-c', script], { cwd });
+  await once(child.stdout, 'data');
+  return { input: child.stdin, ended: once(child, 'close') };
+}
+
 test('an orphaned etcd is stopped first [nightly]', async () => {
-  await mkdir(join(directory, 'etcd'));
-  // Plays an etcd that ignores SIGTERM. Only its pid, start time and directory matter.
-  const script = 'trap "" TERM; echo deaf; while :; do sleep 0.1; done';
-  const leftover = spawn('bash', ['-c', script], {
-    cwd: join(directory, 'etcd'),
-    stdio: ['ignore', 'pipe', 'ignore'],
-  });
-  await once(leftover.stdout, 'data');
-  const identity = await identifyProcess(leftover.pid ?? 0);
-  await writeFile(join(directory, 'etcd/etcd.pid'), JSON.stringify(identity));
-  const ended = once(leftover, 'close');
-  const etcd = await start();
+  const { ended } = await stubborn('etcd', join(directory, 'etcd'));
+  await start();
   await expect(ended).resolves.toEqual([null, 'SIGKILL']);
   expect(messages).toContain('etcd of an earlier musterd still runs; it is ended');
-  await etcd.stop();
 }, 20_000);
 
-test('another process with the recorded pid is not touched', async () => {
-  await mkdir(join(directory, 'etcd'));
-  const identity = await identifyProcess(process.pid);
-  await writeFile(join(directory, 'etcd/etcd.pid'), JSON.stringify(identity));
-  const etcd = await start();
-  await etcd.stop();
+test('neither another etcd nor another program in the directory is touched', async () => {
+  const others = [await stubborn('etcd', directory), await stubborn('sh', join(directory, 'etcd'))];
+  await start();
+  for (const { input, ended } of others) {
+    input.end('\n');
+    await expect(ended).resolves.toEqual([0, null]);
+  }
 });
 
 test('if etcd cannot start, the error has its last lines', async () => {

@@ -5,7 +5,7 @@ import type { Clock, ClockAndLog } from '@muster/core';
 import { maxSocketPathBytes } from '@muster/host';
 import { etcdClientSocketName, etcdSocketNames, isEtcdHealthy, spawnEtcd } from './etcd-child.ts';
 import type { EtcdChild } from './etcd-child.ts';
-import { stopOrphanedEtcd, writePidFile } from './orphan-process.ts';
+import { stopOrphanedEtcd } from './orphan-process.ts';
 
 const startTimeoutMs = 30_000;
 const stopTimeoutMs = 5000;
@@ -45,15 +45,12 @@ export async function startDevEtcd(options: DevEtcdOptions): Promise<DevEtcd> {
   }
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await chmod(directory, 0o700);
-  const record = join(directory, 'etcd.pid');
-  await stopOrphanedEtcd(record, directory, options);
+  await stopOrphanedEtcd(directory, options);
 
   const launch = async (): Promise<EtcdChild> => {
     // An etcd that was killed leaves its sockets behind, and the next one could not listen on them.
     for (const name of etcdSocketNames) await rm(join(directory, name), { force: true });
-    const child = spawnEtcd(directory, log);
-    if (child.pid !== undefined) await writePidFile(record, child.pid);
-    return child;
+    return spawnEtcd(directory, log);
   };
   const first = await launch();
   await untilHealthy(first, directory, clock);
