@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { machineDisplayNames, ReconcileLoop, warnOnce } from '@muster/core';
+import { machineDisplayNames, ReconcileLoop, warnOnce, isJsonObject } from '@muster/core';
 import type {
   AlertEvent,
   AlertSettingsRegistry,
@@ -10,7 +10,7 @@ import type {
 } from '@muster/core';
 import { describeQuorum, noMajorityRemedy, quorumStatusOf } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
-import { isJsonObject, StateFile } from '@muster/host';
+import { StateFile } from '@muster/host';
 import { emptyAlertState } from './plan-changes.ts';
 import { createAlertSender } from './sender.ts';
 import type { AlertSenderOptions } from './sender.ts';

@@ -8,12 +8,11 @@ export interface HttpResponse {
   readonly body: string;
 }
 
-interface ExchangeOptions extends Pick<https.RequestOptions, 'method' | 'ca'> {
+interface ExchangeOptions extends Omit<https.RequestOptions, 'agent' | 'timeout'> {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string | undefined;
   /** The timeout for the whole request, so that a response that trickles in ends too. */
   readonly limitMs: number;
-  readonly signal: AbortSignal;
 }
 
 const maxBytes = 256 * 1024;

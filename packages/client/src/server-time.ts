@@ -1,4 +1,5 @@
 import type { ClientTls } from './endpoint.ts';
+import { httpRequestOnce } from './exchange.ts';
 
 const timeoutMs = 10_000;
 
@@ -8,19 +9,12 @@ const timeoutMs = 10_000;
  * @param url - `http://…` or `https://…`
  * @returns null if there is no response
  */
-export function fetchServerTime(
+export async function fetchServerTime(
   url: string,
   { tls, signal }: { readonly tls?: ClientTls; readonly signal?: AbortSignal } = {},
 ): Promise<number | null> {
-  const { get } = process.getBuiltinModule(url.startsWith('https:') ? 'node:https' : 'node:http');
-  const options = { ...tls, rejectUnauthorized: false, agent: false, ...(signal && { signal }) };
-  return new Promise((resolve) => {
-    const request = get(`${url}/v1/version`, options, (response) => {
-      const time = Date.parse(response.headers.date ?? '');
-      resolve(Number.isNaN(time) ? null : time);
-      response.on('error', () => undefined).resume();
-    });
-    const timer = setTimeout(() => request.destroy(new Error('no answer')), timeoutMs);
-    request.on('error', () => resolve(null)).on('close', () => clearTimeout(timer));
-  });
+  const options = { ...tls, rejectUnauthorized: false, limitMs: timeoutMs, signal };
+  const response = await httpRequestOnce(new URL(`${url}/v1/version`), options).catch(() => null);
+  const time = Date.parse(response?.headers.date ?? '');
+  return Number.isNaN(time) ? null : time;
 }

@@ -66,6 +66,7 @@ export type {
   AddBundleOptions,
   BundleContentStream,
   BundleStore,
+  ServedBundles,
   BundleProvider,
   BundleMountHost,
 } from './interfaces/bundle-store.ts';

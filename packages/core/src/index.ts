@@ -13,6 +13,7 @@ export {
   DuplicateMachineError,
   errorCodeOf,
   fallbackOnError,
+  fallbackOnErrorCodes,
   HostUnitError,
   InvalidInputError,
   messageOf,
@@ -47,7 +48,7 @@ export { firstFewSentences, shortList } from './text/first-few.ts';
 export { compileGlob, escapeGlob, globMatches } from './text/glob.ts';
 export type { Glob } from './text/glob.ts';
 export { groupByReason, formatGroupReason, summarizeRefusals } from './text/group-reasons.ts';
-export { parseRecord } from './text/json-fields.ts';
+export { isJsonObject, parseRecord } from './text/json-fields.ts';
 export type { JsonFields, ParseResult } from './text/json-fields.ts';
 export { escapeControls } from './text/printable.ts';
 export {
@@ -328,7 +329,6 @@ export type {
   Systemd,
   SystemdTimerStatus,
   SystemdTimers,
-  SystemdUnitDetails,
   InvocationResult,
 } from './interfaces/systemd.ts';
 export type { UnitLinter } from './interfaces/unit-linter.ts';

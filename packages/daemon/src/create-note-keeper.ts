@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { MachineNoteKeeper } from '@muster/agent';
 import { readMachineNotes } from '@muster/core/recovery';
-import { StateFile, fieldsParser } from '@muster/host';
+import { recordFile } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
 import { openCredentialFiles } from '@muster/provision';
 import type { DaemonContext } from './daemon-context.ts';
@@ -14,7 +14,7 @@ export async function createNoteKeeper(
   { config, running, registry, env, clock, log }: DaemonContext,
   updateMachine: MachineRecordUpdater,
 ): Promise<MachineNoteKeeper> {
-  const file = new StateFile(join(config.state, 'notes.json'), fieldsParser(readMachineNotes));
+  const file = recordFile(join(config.state, 'notes.json'), readMachineNotes);
   const saved = await file.load().catch((err: unknown) => {
     log.warn({ err }, 'the notes of this machine are ignored');
     return null;

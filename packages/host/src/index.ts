@@ -55,7 +55,7 @@ export { readHaproxyVersion } from './machine/haproxy.ts';
 export { advertisedApiUrl, certificateHostOfUrl } from './machine/advertised-url.ts';
 export { readMissingSandboxFeatures, systemdVersionFromMaps } from './machine/sandbox-features.ts';
 export { createClock } from './runtime/clock.ts';
-export { errorCode, fallbackOnErrorCodes } from './runtime/error-code.ts';
+export { errorCode } from './runtime/error-code.ts';
 export { runProgramOrThrow, systemctl } from './runtime/run-program.ts';
 export { AssignmentFile } from './state-files/assignment-file.ts';
 export {
@@ -71,10 +71,5 @@ export { MachineLeaseFile } from './state-files/lease-file.ts';
 export { writeMembership } from './state-files/membership-file.ts';
 export { isDiskFullError } from './state-files/disk-full.ts';
 export { openKeptUnitsFile, openNumberMapFile } from './state-files/map-files.ts';
-export {
-  fieldsParser,
-  isJsonObject,
-  StateFile,
-  StateFileDamagedError,
-} from './state-files/state-file.ts';
+export { recordFile, StateFile, StateFileDamagedError } from './state-files/state-file.ts';
 export { EtcdIdentityFile } from './state-files/store-identity-file.ts';

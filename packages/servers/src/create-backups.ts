@@ -3,7 +3,7 @@ import { HttpError } from '@muster/api';
 import type { BackupStreamFactory } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
 import type { Log } from '@muster/core';
-import type { BundleProvider, BundleStore } from '@muster/core/files';
+import type { BundleProvider, ServedBundles } from '@muster/core/files';
 import { serviceUrl, StateFile } from '@muster/host';
 import type { ComponentContext, Config } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
@@ -27,7 +27,7 @@ interface StoreOptions {
 
 export interface BackupApiDependencies extends StoreOptions {
   readonly files: {
-    readonly bundles: Pick<BundleProvider, 'provide'> & { readonly served: BundleStore };
+    readonly bundles: Pick<BundleProvider, 'provide'> & { readonly served: ServedBundles };
   };
 }
 

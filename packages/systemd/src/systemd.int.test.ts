@@ -10,6 +10,7 @@ import { openSystemd } from './manager/manager.ts';
 import { describeSystemdContract } from './contract/systemd.contract.ts';
 import type { SystemdContract } from './contract/systemd.contract.ts';
 import { memoryLog } from './testing/fixture.ts';
+import { unitDetails } from './testing/unit-details.ts';
 import { uptimeClock } from './testing/uptime-clock.ts';
 import { startUserManager, noUserManagerReason } from './testing/user-manager.ts';
 import type { UserManager } from './testing/user-manager.ts';
@@ -36,10 +37,11 @@ async function make(): Promise<SystemdContract> {
     },
     tamper: async (name) => appendFileSync(join(manager.unitDirectory, name), '# by hand\n'),
     crash: async (name) => {
-      const pid = (await systemd.details([name])).get(name)?.mainPid ?? 0;
+      const pid = (await unitDetails(manager, name))?.mainPid ?? 0;
       if (pid === 0) throw new Error(`${name} has no main process`);
       process.kill(pid, 'SIGKILL');
     },
+    details: (name) => unitDetails(manager, name),
     reopen: async () => {
       const other = open(manager);
       return { systemd: other, close: () => other.close() };

@@ -1,7 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { hostname, networkInterfaces } from 'node:os';
+import { fallbackOnErrorCodes } from '@muster/core';
 import type { Machine } from '@muster/core';
-import { fallbackOnErrorCodes } from '@muster/host';
 import type { MemberLocation } from '@muster/registry';
 
 /**

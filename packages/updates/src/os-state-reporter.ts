@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import { join } from 'node:path';
 import type { Log, MachineOsStatus, OutdatedReport, PackageReport, Revision } from '@muster/core';
-import { Listeners, rebootNeedValues } from '@muster/core';
-import { isJsonObject, readFileIfPresent, StateFile } from '@muster/host';
+import { Listeners, rebootNeedValues, isJsonObject } from '@muster/core';
+import { readFileIfPresent, StateFile } from '@muster/host';
 import type { OsStatusPublisher } from '@muster/registry';
 import type { RebootNeedReport } from './reboot-need.ts';
 

@@ -2,7 +2,7 @@ import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { Machine } from '@muster/core';
-import type { BundleStore } from '@muster/core/files';
+import type { ServedBundles } from '@muster/core/files';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { peerUnreachableError } from '../http/peers.ts';
@@ -10,7 +10,7 @@ import { formatMachineName } from './holders.ts';
 
 /** One operation on a bundle, in two forms: for the local store, and for another machine's API. */
 export interface BundleOperation<T> {
-  readonly here: (store: BundleStore) => Promise<T>;
+  readonly here: (store: ServedBundles) => Promise<T>;
   readonly there: (client: ApiClient) => Promise<T>;
   /** Whether a failure may still be retried on another machine. By default it may. */
   readonly canRepeat?: () => boolean;

@@ -5,7 +5,7 @@ import type {
   BundleContentStream,
   Manifest,
   FileSelection,
-  BundleStore,
+  ServedBundles,
 } from '@muster/core/files';
 import type { BundleStoredBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -43,7 +43,7 @@ const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
  */
 export async function storeAndReplicateBundle(
   context: BundleUploadContext,
-  store: BundleStore,
+  store: ServedBundles,
   upload: BundleUpload,
 ): Promise<BundleStoredBody> {
   const { units, clock } = context;
@@ -104,7 +104,7 @@ export function noBundleReplicaError(snapshot: ClusterSnapshot | null): HttpErro
 
 async function addBundle(
   { self, signal }: BundleUploadContext,
-  store: BundleStore,
+  store: ServedBundles,
   { manifest, files }: BundleUpload,
 ): Promise<void> {
   const open = async (missing: FileSelection): Promise<BundleContentStream> => {

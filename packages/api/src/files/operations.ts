@@ -1,7 +1,7 @@
 import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/client';
 import { NotFoundError, getOrCreate } from '@muster/core';
 import { selectedFiles, buildSelection, bundleLimits } from '@muster/core/files';
-import type { Digest, Manifest, BundleStore } from '@muster/core/files';
+import type { Digest, Manifest, ServedBundles } from '@muster/core/files';
 import * as schemas from '@muster/protocol/schemas/bundle-schemas';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
@@ -181,7 +181,7 @@ async function putBundle(request: BundleRequest): Promise<void> {
     yield* transfer.rest();
   }
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
-  const here = (store: BundleStore) =>
+  const here = (store: ServedBundles) =>
     storeAndReplicateBundle(request, store, { manifest, files, downloads });
   const question: BundleOperation<object> = {
     here,
@@ -257,7 +257,7 @@ function notHere({ self, digest }: BundleRequest): never {
   );
 }
 
-function ownStore({ bundles, self }: BundleRequest): BundleStore {
+function ownStore({ bundles, self }: BundleRequest): ServedBundles {
   if (bundles !== undefined) return bundles;
   throw new HttpError(503, 'no-keeper', `machine ${self.machineId} keeps no files`);
 }

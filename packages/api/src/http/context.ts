@@ -11,7 +11,7 @@ import type {
   UnitRegistry,
   UsageSample,
 } from '@muster/core';
-import type { BundleStore } from '@muster/core/files';
+import type { ServedBundles } from '@muster/core/files';
 import type {
   EtcdMaintenanceDecision,
   KeptUnitFileStore,
@@ -106,7 +106,7 @@ export interface ApiContext extends PeerContext {
   /** Executes the commands of `musterctl run`. Absent if this machine runs no units. */
   readonly runner?: ExecRunner | undefined;
   /** The bundles on this machine's disk. Absent if it stores none. */
-  readonly bundles?: BundleStore;
+  readonly bundles?: ServedBundles;
   /** The files of the units that this machine has kept since a restore, if any. */
   readonly keptFiles?: Pick<KeptUnitFileStore, 'load'>;
 

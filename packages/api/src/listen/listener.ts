@@ -13,7 +13,7 @@ import type { Stats } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import path from 'node:path';
-import { InvalidInputError, messageOf, succeeds } from '@muster/core';
+import { InvalidInputError, messageOf, succeeds, fallbackOnErrorCodes } from '@muster/core';
 import { formatListenAddress } from './listen-address.ts';
 import type { ListenAddress } from './listen-address.ts';
 
@@ -210,18 +210,10 @@ export async function removeStaleSocket(socketPath: string): Promise<void> {
   rmSync(socketPath, { force: true });
 }
 
-function isInUse(socketPath: string): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    const socket = connect(socketPath);
-    socket.once('connect', () => {
-      socket.destroy();
-      resolve(true);
-    });
-    socket.once('error', (error: NodeJS.ErrnoException) => {
-      if (error.code === 'ECONNREFUSED' || error.code === 'ENOENT') resolve(false);
-      else reject(error);
-    });
-  });
+async function isInUse(socketPath: string): Promise<boolean> {
+  const socket = connect(socketPath);
+  const connected = once(socket, 'connect').finally(() => socket.destroy());
+  return connected.then(() => true, fallbackOnErrorCodes(['ECONNREFUSED', 'ENOENT'], false));
 }
 
 /** Returns the id of a group in /etc/group; null when there is no such group. */

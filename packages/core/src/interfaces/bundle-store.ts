@@ -115,3 +115,5 @@ export interface BundleProvider {
   /** Calls back when a bundle is added or removed, or an unavailable one may now be available. */
   onChange(listener: () => void): Unsubscribe;
 }
+
+export type ServedBundles = Pick<BundleStore, 'list' | 'manifest' | 'missing' | 'add' | 'send'>;

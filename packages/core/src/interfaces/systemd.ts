@@ -40,14 +40,6 @@ export interface InvocationTimes {
   readonly activeUntil: number | null;
 }
 
-export interface SystemdUnitDetails extends InvocationResult {
-  /** Path of the unit file. '' if there is none. */
-  readonly fragmentPath: string;
-  readonly needDaemonReload: boolean;
-  /** The pid of the main process, or 0 if there is none, as for all units but services. */
-  readonly mainPid: number;
-}
-
 /**
  * The end of a systemd job. `result` is as in JobRemoved: `done`, `canceled`, `timeout`,
  * `dependency`, … or `skippedStartResult`.
@@ -102,8 +94,6 @@ export interface Systemd {
    * @returns null if the journal has no record of it
    */
   pastRun(name: string, invocationId: string | null): Promise<InvocationResult | null>;
-  /** Reads the details of loaded units. A unit that is no longer loaded is omitted. */
-  details(names: readonly string[]): Promise<ReadonlyMap<string, SystemdUnitDetails>>;
   /**
    * Queues a job in mode `replace`, and resolves when systemd has accepted it. `onJobEnd` reports
    * its end, sometimes before this resolves. With too many unfinished jobs, the call waits.

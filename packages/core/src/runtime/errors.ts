@@ -136,3 +136,11 @@ export function fallbackOnError<T>(type: abstract new (...args: never[]) => Erro
     throw error;
   };
 }
+
+/** Returns a function for `catch` that turns an error with one of these codes into `value`. */
+export function fallbackOnErrorCodes<T>(codes: readonly string[], value: T): (error: unknown) => T {
+  return (error) => {
+    if (codes.includes(errorCodeOf(error))) return value;
+    throw error;
+  };
+}

@@ -26,7 +26,7 @@ function parseJson(json: string): unknown {
   }
 }
 
-function isObject(value: unknown): value is Record<string, unknown> {
+export function isJsonObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
@@ -39,7 +39,7 @@ export class JsonFields {
   readonly #path: string;
 
   constructor(value: unknown, path: string) {
-    if (!isObject(value)) throw new Malformed(`${path === '' ? 'it' : path} is not an object`);
+    if (!isJsonObject(value)) throw new Malformed(`${path === '' ? 'it' : path} is not an object`);
     this.#values = value;
     this.#path = path;
   }
@@ -114,9 +114,9 @@ export class JsonFields {
     return value;
   }
 
-  count(name: string): number {
+  count(name: string, least = 0): number {
     const value = this.#values[name];
-    if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
+    if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < least) {
       throw this.#wrong(name, 'a whole number');
     }
     return value;

@@ -1,6 +1,6 @@
 import { constants } from 'node:fs';
 import { open, readdir, readFile, rename, rm } from 'node:fs/promises';
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError, fallbackOnErrorCodes } from '@muster/core';
 import { isDigest, parseManifest } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
 import { splitDiskBatches, diskBatchLimits, hasErrorCode } from '../disk/disk.ts';
@@ -239,13 +239,8 @@ export function fileEntriesOf(entries: readonly ManifestEntry[]): FileEntry[] {
 }
 
 /** Returns the names in a folder, or null if it does not exist. */
-export async function listFolder(folder: string): Promise<string[] | null> {
-  try {
-    return await readdir(folder);
-  } catch (error) {
-    if (hasErrorCode(error, 'ENOENT')) return null;
-    throw error;
-  }
+export function listFolder(folder: string): Promise<string[] | null> {
+  return readdir(folder).catch(fallbackOnErrorCodes(['ENOENT'], null));
 }
 
 async function writeSynced(path: string, content: Uint8Array): Promise<void> {

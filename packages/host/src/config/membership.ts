@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { join } from 'node:path';
+import { isJsonObject } from '@muster/core';
 import { errorCode } from '../runtime/error-code.ts';
 
 export const ports = { api: 7450, etcd: 7451, peers: 7452 } as const;
@@ -112,17 +113,16 @@ export async function readMembership(state: string): Promise<Membership | string
 }
 
 type Fields = Readonly<Record<string, unknown>>;
-const isFields = (value: unknown): value is Fields => typeof value === 'object' && value !== null;
 const isText = (value: unknown): boolean => typeof value === 'string';
 const isAddress = (value: unknown): boolean => typeof value === 'string' && isIP(value) !== 0;
 const isListOf = (value: unknown, isItem: (item: unknown) => boolean): boolean =>
   Array.isArray(value) && value.length > 0 && value.every(isItem);
 
 export function isEtcdLocation(value: unknown): value is EtcdLocation & Fields {
-  if (!isFields(value)) return false;
+  if (!isJsonObject(value)) return false;
   const { prefix, servers, etcd } = value;
   const isExternal =
-    isFields(etcd) &&
+    isJsonObject(etcd) &&
     isListOf(etcd['endpoints'], isText) &&
     ['ca', 'cert', 'key'].every((name) => etcd[name] === null || isText(etcd[name]));
   return isText(prefix) && isListOf(servers, isAddress) && (etcd === null || isExternal);

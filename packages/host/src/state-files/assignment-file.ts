@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { isJsonObject } from '@muster/core';
 import type {
   Assignment,
   AssignmentDiskStore,
@@ -10,7 +11,7 @@ import type {
   EtcdIdentityStore,
 } from '@muster/core';
 import { isDiskFullError } from './disk-full.ts';
-import { isJsonObject, StateFile } from './state-file.ts';
+import { StateFile } from './state-file.ts';
 
 /**
  * The machine and cluster that the stored assignments belong to. After a move to another cluster,

@@ -1,7 +1,7 @@
+import { fallbackOnErrorCodes } from '@muster/core';
 import { randomUUID } from 'node:crypto';
 import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { fallbackOnErrorCodes } from '../runtime/error-code.ts';
 
 /**
  * Replaces a file. After a crash or power cut it has either the old content or the new one.

@@ -1,8 +1,8 @@
 import { constants } from 'node:fs';
 import { access, mkdir } from 'node:fs/promises';
-import { MusterError } from '@muster/core';
+import { MusterError, fallbackOnErrorCodes } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
-import { errorCode, fallbackOnErrorCodes } from '../runtime/error-code.ts';
+import { errorCode } from '../runtime/error-code.ts';
 
 /** A directory that musterd needs cannot be created or written. */
 class DirectoryError extends MusterError {

@@ -1,7 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Log } from '@muster/core';
-import { StateFile, fieldsParser } from './state-file.ts';
+import { recordFile } from './state-file.ts';
+import type { StateFile } from './state-file.ts';
 
 /**
  * Records in the runtime directory that another machine with the same machine-id is alive. Without
@@ -12,8 +13,8 @@ export class DuplicateIdMarkerFile {
   readonly #log: Log;
 
   constructor(runtimeDirectory: string, log: Log) {
-    const parse = fieldsParser((f) => ({ bootId: f.text('bootId') }));
-    this.#file = new StateFile(join(runtimeDirectory, 'refused.json'), parse);
+    const path = join(runtimeDirectory, 'refused.json');
+    this.#file = recordFile(path, (f) => ({ bootId: f.text('bootId') }));
     this.#log = log;
   }
 

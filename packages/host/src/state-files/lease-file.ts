@@ -1,13 +1,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { isJsonObject } from '@muster/core';
 import type { SavedMachineLease, LeaseDiskStore, Log } from '@muster/core';
 import type { Config } from '../config/config-model.ts';
-import {
-  isJsonObject,
-  StateFile,
-  StateFileDamagedError,
-  RetryableWriteQueue,
-} from './state-file.ts';
+import { StateFile, StateFileDamagedError, RetryableWriteQueue } from './state-file.ts';
 
 /**
  * Stores the lease of this machine, so that musterd can continue it after a restart. The record is

@@ -1,8 +1,9 @@
 import { join } from 'node:path';
+import { isJsonObject } from '@muster/core';
 import type { KeptUnitFileStore, KeptUnitFile } from '@muster/core/recovery';
 import type { NumberMapStore } from '@muster/core/routes';
 import type { Log } from '@muster/core';
-import { isJsonObject, StateFile } from './state-file.ts';
+import { StateFile } from './state-file.ts';
 
 /** Stores a number for each name, such as a unit's port of `Ports=auto`. A damaged file is ignored. */
 export function openNumberMapFile(path: string, log: Pick<Log, 'warn'>): NumberMapStore {

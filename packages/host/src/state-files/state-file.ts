@@ -76,16 +76,12 @@ export class StateFile<T> {
   }
 }
 
-/** Returns a parser for `StateFile` that reads the fields of an object. */
-export function fieldsParser<T>(read: (f: JsonFields) => T): (value: unknown) => T | null {
-  return (value) => {
+/** Returns a state file with one JSON object, which counts as damaged if `read` rejects it. */
+export function recordFile<T>(path: string, read: (f: JsonFields) => T): StateFile<T> {
+  return new StateFile(path, (value) => {
     const parsed = parseRecord(JSON.stringify(value), read);
     return parsed.type === 'parsed' ? parsed.record : null;
-  };
-}
-
-export function isJsonObject(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+  });
 }
 
 /** Runs writes one at a time. If the latest one has failed, `catchUp` can retry it. */

@@ -1,7 +1,8 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { EtcdIdentityRecord, EtcdIdentityStore, RaftLogIdentity } from '@muster/core';
-import { isJsonObject, StateFile, StateFileDamagedError, fieldsParser } from './state-file.ts';
+import type { EtcdIdentityRecord, EtcdIdentityStore, JsonFields } from '@muster/core';
+import { StateFileDamagedError, recordFile } from './state-file.ts';
+import type { StateFile } from './state-file.ts';
 
 /**
  * Stores the identity of the cluster's etcd, so that musterd notices if etcd is replaced or
@@ -12,7 +13,7 @@ export class EtcdIdentityFile implements EtcdIdentityStore {
   #isHandedOver = false;
 
   constructor(stateDirectory: string) {
-    this.#file = new StateFile(join(stateDirectory, 'known-store.json'), parseKnown);
+    this.#file = recordFile(join(stateDirectory, 'known-store.json'), parseKnown);
   }
 
   /**
@@ -52,27 +53,18 @@ export class EtcdIdentityFile implements EtcdIdentityStore {
   }
 }
 
-function parseKnown(value: unknown): EtcdIdentityRecord | null {
-  if (!isJsonObject(value)) return null;
-  const known = fieldsParser((f) => ({
-    clusterId: f.matching('clusterId', /./s, 'an id'),
-    revision: f.count('revision'),
-    ...f.optionalCounts('acceptedAt', 'actedOn'),
-    ...f.marks('keepsNoUnits'),
-    ...f.optionalPart('restore', (r) => ({
-      id: r.text('id'),
-      firstRevision: r.count('firstRevision'),
-    })),
-  }))(value);
+const parseKnown = (f: JsonFields): EtcdIdentityRecord => ({
+  clusterId: f.matching('clusterId', /./s, 'an id'),
+  revision: f.count('revision'),
+  ...f.optionalCounts('acceptedAt', 'actedOn'),
+  ...f.marks('keepsNoUnits'),
+  ...f.optionalPart('restore', (r) => ({
+    id: r.text('id'),
+    firstRevision: r.count('firstRevision'),
+  })),
   // Up to version 0.1 the record has no `log`.
-  if (known === null || value['log'] === undefined) return known;
-  const log = parseLog(value['log']);
-  return log === null ? null : { ...known, log };
-}
-
-function parseLog(value: unknown): RaftLogIdentity | null {
-  if (!isJsonObject(value)) return null;
-  const { etcdCluster, surplus } = value;
-  if (typeof etcdCluster !== 'string' || etcdCluster === '') return null;
-  return Number.isSafeInteger(surplus) ? { etcdCluster, surplus: Number(surplus) } : null;
-}
+  ...f.optionalPart('log', (log) => ({
+    etcdCluster: log.matching('etcdCluster', /./s, 'an id'),
+    surplus: log.count('surplus', -Infinity),
+  })),
+});

@@ -2,14 +2,10 @@ import { hash } from 'node:crypto';
 import { chmod, chown, mkdir, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { fallbackOnErrorCodes } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { Config } from '@muster/host';
-import {
-  errorCode,
-  readFileIfPresent,
-  fallbackOnErrorCodes,
-  writeFileAtomically,
-} from '@muster/host';
+import { errorCode, readFileIfPresent, writeFileAtomically } from '@muster/host';
 import { certificateFileName, renderHaproxyConfig, renderCrtList } from '../haproxy/config-file.ts';
 import { credentialsInProxyConfig } from '../haproxy/structure.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';

@@ -2,10 +2,11 @@ import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { lstat, mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
+import { fallbackOnErrorCodes } from '@muster/core';
 import type { CredentialDiskStore } from '@muster/agent';
 import type { Revision } from '@muster/core';
 import type { Config } from '@muster/host';
-import { readFileIfPresent, fallbackOnErrorCodes, writeFileAtomically } from '@muster/host';
+import { readFileIfPresent, writeFileAtomically } from '@muster/host';
 import { PodmanSecretLinks } from '@muster/systemd';
 
 /** The directories besides `/run/credstore` in which systemd looks up a credential by name. */

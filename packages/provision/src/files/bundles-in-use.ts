@@ -1,9 +1,9 @@
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { fallbackOnErrorCodes } from '@muster/core';
 import type { AgentRegistry, AssignmentDiskStore } from '@muster/core';
 import { bundleImageRepository, bundlesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
-import { fallbackOnErrorCodes } from '@muster/host';
 
 /** Returns the bundles that the assignments in etcd or in the disk cache name. Throws if unsure. */
 export async function assignedBundles(

@@ -7,6 +7,7 @@ import type {
   Manifest,
   BundleProvider,
   BundleStore,
+  ServedBundles,
 } from '@muster/core/files';
 import { BundleAnnouncer } from './announcer.ts';
 import { BundleJanitor } from './janitor.ts';
@@ -22,7 +23,7 @@ import type { MachineBundlesOptions } from './bundle-parts.ts';
 export class LocalBundleManager implements BundleProvider {
   readonly architecture: string;
   /** The store for the API. It protects an uploaded bundle from removal until its record exists. */
-  readonly served: BundleStore;
+  readonly served: ServedBundles;
   readonly #parts: MachineBundlesOptions;
   readonly #announcer: BundleAnnouncer;
   readonly #replicator: BundleReplicator;
@@ -135,21 +136,14 @@ export class LocalBundleManager implements BundleProvider {
     }
   }
 
-  #serve(store: BundleStore): BundleStore {
+  #serve(store: BundleStore): ServedBundles {
     const janitor = this.#janitor;
     return {
       list: () => store.list(),
-      onChange: (listener) => store.onChange(listener),
       manifest: (digest) => store.manifest(digest),
       missing: (manifest) => janitor.claim(manifest.digest, () => store.missing(manifest)),
       add: (...call) => janitor.claim(call[0].digest, () => this.#upload(...call)),
       send: (digest, selection) => this.#send(digest, selection),
-      verify: (digest, signal) => store.verify(digest, signal),
-      touchChanged: (digest, replaced) => store.touchChanged(digest, replaced),
-      damaged: () => store.damaged(),
-      remove: (digest, mayRemove) => store.remove(digest, mayRemove),
-      prune: (unusedMs) => store.prune(unusedMs),
-      close: () => store.close(),
     };
   }
 }

@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs';
 import { readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { isJsonObject, StateFile, fallbackOnErrorCodes } from '@muster/host';
+import { isJsonObject, fallbackOnErrorCodes } from '@muster/core';
+import { StateFile } from '@muster/host';
 import type { BundleTimestampsByDigest } from './bundle-parts.ts';
 
 export function bundleStoreDirectory(state: string): string {

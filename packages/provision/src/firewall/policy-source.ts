@@ -1,8 +1,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { snapshotOrNull } from '@muster/core';
-import type { FirewallSettings, Identity, Machine, WatchedRecords } from '@muster/core';
-import { StateFile, fieldsParser } from '@muster/host';
+import type { FirewallSettings, Identity, Machine, WatchedRecords, JsonFields } from '@muster/core';
+import { recordFile } from '@muster/host';
+import type { StateFile } from '@muster/host';
 
 type Holder = Pick<Identity, 'address' | 'revoked' | 'hasOldKeys'>;
 
@@ -41,7 +42,7 @@ export class FirewallPolicySource {
   constructor(options: FirewallSourceOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
-    this.#file = new StateFile(join(options.stateDirectory, 'firewall.json'), parsePolicy);
+    this.#file = recordFile(join(options.stateDirectory, 'firewall.json'), parsePolicy);
     options.settings.onChange(onChange);
   }
 
@@ -99,10 +100,10 @@ export class FirewallPolicySource {
   }
 }
 
-const parsePolicy = fieldsParser<FirewallPolicy>((f) => ({
+const parsePolicy = (f: JsonFields): FirewallPolicy => ({
   allow: f.listOfTexts('allow'),
   machines: f
     .objects('machines')
     .map((each) => ({ id: each.text('id'), addresses: each.listOfTexts('addresses') })),
   servers: f.listOfTexts('servers'),
-}));
+});

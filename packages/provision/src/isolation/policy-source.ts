@@ -3,7 +3,8 @@ import { snapshotOrNull, StoreUnavailableError, withTimeout } from '@muster/core
 import type { Clock, JsonFields, Machine, WatchedRecords } from '@muster/core';
 import { isConfinableProjectName } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
-import { StateFile, fieldsParser } from '@muster/host';
+import { recordFile } from '@muster/host';
+import type { StateFile } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import type { IsolationFirewall } from './nftables.ts';
 import { isIsolated } from './rules.ts';
@@ -39,7 +40,7 @@ export class IsolationPolicySource {
   constructor(options: PolicySourceOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
-    this.#file = new StateFile(join(options.stateDirectory, 'isolation.json'), parsePolicy);
+    this.#file = recordFile(join(options.stateDirectory, 'isolation.json'), parsePolicy);
     options.limits.onChange(onChange);
   }
 
@@ -133,7 +134,7 @@ export class IsolationPolicySource {
 const spans = (f: JsonFields, name: string): PortSpan[] =>
   f.objects(name).map((each) => ({ first: each.count('first'), last: each.count('last') }));
 
-const parsePolicy = fieldsParser<IsolationPolicy>((f) => ({
+const parsePolicy = (f: JsonFields): IsolationPolicy => ({
   projects: f.objects('projects').map((each) => ({
     project: each.text('project'),
     ports: spans(each, 'ports'),
@@ -141,4 +142,4 @@ const parsePolicy = fieldsParser<IsolationPolicy>((f) => ({
     ...(each.has('createdAt') && { createdAt: each.amount('createdAt') }),
   })),
   addresses: f.listOfTexts('addresses'),
-}));
+});

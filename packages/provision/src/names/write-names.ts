@@ -1,7 +1,6 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { messageOf } from '@muster/core';
-import { fallbackOnErrorCodes } from '@muster/host';
+import { messageOf, fallbackOnErrorCodes } from '@muster/core';
 import type { Config } from '@muster/host';
 import { HostsFile } from './hosts-file.ts';
 import { containerHostsLimits, writeHostsInPlace } from './open-hosts.ts';

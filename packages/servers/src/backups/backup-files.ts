@@ -1,7 +1,7 @@
 import { mkdir, mkdtemp, readdir, rename, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { groupBy } from '@muster/core';
-import { fallbackOnErrorCodes, writeFileAtomically } from '@muster/host';
+import { groupBy, fallbackOnErrorCodes } from '@muster/core';
+import { writeFileAtomically } from '@muster/host';
 
 /** An automatic backup, named like `000017-2026-03-01T14.05Z.backup`, plus `.age` if encrypted. */
 export interface SavedBackup {

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
-import { get } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { httpRequestOnce } from '@muster/client';
 import type { Log } from '@muster/core';
 import { startProgram } from '@muster/systemd';
 
@@ -91,16 +91,8 @@ function etcdEnvironment(): NodeJS.ProcessEnv {
 }
 
 /** Tells whether the etcd in a directory answers and has a leader. */
-export function isEtcdHealthy(directory: string): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socketPath = join(directory, etcdClientSocketName);
-    const request = get({ socketPath, path: '/health', agent: false, timeout: 2000 });
-    request.once('response', (response) => {
-      response.resume();
-      resolve(response.statusCode === 200);
-    });
-    request.once('timeout', () => request.destroy());
-    request.once('close', () => resolve(false));
-    request.once('error', () => resolve(false));
-  });
+export async function isEtcdHealthy(directory: string): Promise<boolean> {
+  const options = { socketPath: join(directory, etcdClientSocketName), limitMs: 2000 };
+  const request = httpRequestOnce(new URL('http://localhost/health'), options);
+  return (await request.catch(() => null))?.status === 200;
 }

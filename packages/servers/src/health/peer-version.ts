@@ -13,8 +13,7 @@ export async function fetchEtcdVersion(
   limitMs: number,
 ): Promise<string | null> {
   try {
-    const signal = new AbortController().signal;
-    const { body } = await httpRequestOnce(new URL(`${url}/version`), { ...tls, limitMs, signal });
+    const { body } = await httpRequestOnce(new URL(`${url}/version`), { ...tls, limitMs });
     const parsed = parseRecord(body, (fields) => fields.text('etcdserver'));
     return parsed.type === 'parsed' ? parsed.record : null;
   } catch {

@@ -6,9 +6,8 @@ import { isMachineRole } from '@muster/core';
 import type { AccessRegistry, Identity, JsonFields, Machine } from '@muster/core';
 import { quorumStatusOf } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
-import { certificateHostOfUrl, serviceUrl } from '@muster/host';
+import { certificateHostOfUrl, serviceUrl, recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
-import { recordFile } from './notice-files.ts';
 
 export interface MachineAddress {
   readonly id: string;

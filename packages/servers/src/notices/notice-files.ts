@@ -2,7 +2,8 @@ import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { JsonFields } from '@muster/core';
 import type { RestoreNotice, SignedRestoreNotice } from '@muster/core/recovery';
-import { fieldsParser, StateFile, tlsPaths } from '@muster/host';
+import { tlsPaths, recordFile } from '@muster/host';
+import type { StateFile } from '@muster/host';
 import { verifyRestoreNotice } from './signed-notice.ts';
 
 /** A restore notice whose signature has been verified. */
@@ -68,12 +69,4 @@ export async function verifyNoticeWithLocalCa(
 
 export function readSignedNotice(f: JsonFields): SignedRestoreNotice {
   return { text: f.text('text'), signature: f.text('signature') };
-}
-
-/** Returns a state file with one JSON object, which counts as damaged if `read` rejects it. */
-export function recordFile<T extends object>(
-  path: string,
-  read: (f: JsonFields) => T,
-): StateFile<T> {
-  return new StateFile(path, fieldsParser(read));
 }

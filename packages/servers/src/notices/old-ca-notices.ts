@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { recordFile } from '@muster/host';
 import type { TlsMaterial } from '@muster/api';
 import { forEachLimited } from '@muster/core';
 import type { Identity, JsonFields } from '@muster/core';
@@ -8,7 +9,7 @@ import { maxConcurrentCalls, sendRestoreNotice } from './ask-machines.ts';
 import type { MachineCallOptions } from './ask-machines.ts';
 import { readMachineAddresses } from './known-machines.ts';
 import type { MachineAddress } from './known-machines.ts';
-import { readSignedNotice, recordFile } from './notice-files.ts';
+import { readSignedNotice } from './notice-files.ts';
 
 /** A notice that a replaced CA has signed, and a certificate of that CA with which it is sent. */
 export type OldCaNotice = SignedRestoreNotice & TlsMaterial;

@@ -1,10 +1,10 @@
 import { join } from 'node:path';
+import { recordFile } from '@muster/host';
 import { isSameRestore } from '@muster/core/recovery';
 import type { RestoreIdentity } from '@muster/core/recovery';
 import type { StateFile } from '@muster/host';
 import { fetchEtcdReport, maxConcurrentCalls } from './ask-machines.ts';
 import type { MachineCallOptions, VerifiedEtcdReport } from './ask-machines.ts';
-import { recordFile } from './notice-files.ts';
 import type { VerifiedNotice } from './notice-files.ts';
 import { longOutageMs } from './store-watch.ts';
 

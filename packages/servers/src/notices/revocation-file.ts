@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { recordFile } from '@muster/host';
 import type { Identity, JsonFields } from '@muster/core';
 import type { Revocation } from '@muster/core/recovery';
 import type { StateFile } from '@muster/host';
-import { recordFile } from './notice-files.ts';
 
 /** A serial number has no room for the generation after this one. */
 const lastGeneration = 2 ** 32 - 1;

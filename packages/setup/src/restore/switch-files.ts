@@ -1,9 +1,10 @@
 import { readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { isJsonObject } from '@muster/core';
 import { restoreBundles } from '@muster/backup';
 import type { UnpackedBackup } from '@muster/backup';
 import { openBundleStore } from '@muster/files';
-import { isJsonObject, pendingRestorePath, StateFile, syncDirectory } from '@muster/host';
+import { pendingRestorePath, StateFile, syncDirectory } from '@muster/host';
 import { bundleStoreDirectory } from '@muster/provision';
 import { LocalEtcd, renameToOld } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';

@@ -1,11 +1,11 @@
 import { renameSync, rmdirSync, rmSync, statSync } from 'node:fs';
 import { mkdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { fallbackOnErrorCodes } from '@muster/core';
 import {
   pendingRestorePath,
   runProgramOrThrow,
   syncDirectory,
-  fallbackOnErrorCodes,
   writeFileAtomically,
 } from '@muster/host';
 

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
+import { isJsonObject } from '@muster/core';
 import type { Authorities, InitRequest } from '@muster/core';
-import { isJsonObject, StateFile, serviceUrl, writeMembership } from '@muster/host';
+import { StateFile, serviceUrl, writeMembership } from '@muster/host';
 import type { EtcdConnectionConfig, Membership } from '@muster/host';
 import { foreignUnitsError, LocalEtcd, ensureMachineKey, saveCertificates } from '@muster/servers';
 import type { EtcdMemberConfig } from '@muster/servers';

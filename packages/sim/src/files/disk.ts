@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { CachedAssignments } from '@muster/core';
-import type { Digest, BundleStore } from '@muster/core/files';
+import type { Digest, BundleStore, ServedBundles } from '@muster/core/files';
 import { MemoryBundleStore } from '@muster/files';
 import { assignedBundles, LocalBundleManager, bundleDigestsInText } from '@muster/provision';
 import type { BundleTimestampsByDigest, MachineBundlesOptions } from '@muster/provision';
@@ -39,7 +39,7 @@ export class Disk {
   cached: CachedAssignments | null = null;
   readonly #options: DiskOptions;
   #notes: BundleTimestampsByDigest | null = null;
-  #served: BundleStore | null = null;
+  #served: ServedBundles | null = null;
 
   constructor(options: DiskOptions) {
     this.#options = options;
@@ -52,7 +52,7 @@ export class Disk {
   }
 
   /** The store as the machine's API has it. null: musterd does not run. */
-  get served(): BundleStore | null {
+  get served(): ServedBundles | null {
     return this.machine.process === null ? null : this.#served;
   }
 

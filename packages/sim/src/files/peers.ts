@@ -1,6 +1,6 @@
 import { NotFoundError } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { Digest, FileSelection, BundleStore } from '@muster/core/files';
+import type { Digest, FileSelection, ServedBundles } from '@muster/core/files';
 import type { MachineBundlesOptions } from '@muster/provision';
 import type { SimProcess } from '../cluster/process.ts';
 import type { Random } from '../random.ts';
@@ -27,7 +27,7 @@ export function peersOf(wire: Wire, process: SimProcess): MachineBundlesOptions[
     signal.throwIfAborted();
     if (holder === null || holder.isDead) throw new Error(`${disk.id} has closed the connection`);
   };
-  const reach = async (disk: Disk, digest: Digest, signal: AbortSignal): Promise<BundleStore> => {
+  const reach = async (disk: Disk, digest: Digest, signal: AbortSignal): Promise<ServedBundles> => {
     const { served, machine } = disk;
     await travel(disk, machine.process, signal);
     const hasIt = (await disk.store.list()).includes(digest);

@@ -40,7 +40,7 @@ export function describeLeaseContract(name: string, make: () => Promise<SystemdC
       await systemd.clearFenced(unit);
     };
     const pidOf = async (unit: string): Promise<number> =>
-      (await systemd.details([unit])).get(unit)?.mainPid ?? 0;
+      (await contract.details(unit))?.mainPid ?? 0;
     const startBound = async (unit: string, text = bound): Promise<string> => {
       await seen.write(unit, text);
       await systemd.start(unit);

@@ -1,5 +1,6 @@
 import type { Clock, Systemd, InvocationResult } from '@muster/core';
 import { eventually } from '../testing/fixture.ts';
+import type { UnitDetails } from '../testing/unit-details.ts';
 import { observe, sha1 } from './observe.ts';
 
 /** The systemd under test, and what a test can do to it. It is made once for the suite. */
@@ -13,6 +14,7 @@ export interface SystemdContract {
   tamper(name: string): Promise<void>;
   /** Kills the main process of an active unit with SIGKILL. */
   crash(name: string): Promise<void>;
+  details(name: string): Promise<UnitDetails | undefined>;
   /** Opens the same systemd again, as a restarted musterd does. */
   reopen(): Promise<{ readonly systemd: Systemd; readonly close: () => Promise<void> }>;
   close(): Promise<void>;
@@ -73,10 +75,10 @@ export function describeSystemdContract(name: string, make: () => Promise<System
 
     test('starting an active unit ends at once and leaves its process alone', async () => {
       await start('twice.service', sleeper);
-      const before = (await systemd.details(['twice.service'])).get('twice.service');
+      const before = await contract.details('twice.service');
       await systemd.start('twice.service');
       expect(await seen.endOf('twice.service', 'start')).toBe('done');
-      const after = (await systemd.details(['twice.service'])).get('twice.service');
+      const after = await contract.details('twice.service');
       expect(after).toEqual(before);
       expect(before?.mainPid).toBeGreaterThan(0);
       expect(before?.needDaemonReload).toBe(false);
@@ -88,7 +90,7 @@ export function describeSystemdContract(name: string, make: () => Promise<System
         'done',
       );
       await seen.becomes('once.service', 'unloaded');
-      expect((await systemd.details(['once.service'])).has('once.service')).toBe(false);
+      expect(await contract.details('once.service')).toBeUndefined();
     });
 
     test('an oneshot with RemainAfterExit= stays active', async () => {
@@ -230,7 +232,7 @@ export function describeSystemdContract(name: string, make: () => Promise<System
       });
       await systemd.stop('absent.service');
       expect(await seen.endOf('absent.service', 'stop')).toBe('done');
-      expect((await systemd.details(['absent.service'])).size).toBe(0);
+      expect(await contract.details('absent.service')).toBeUndefined();
     });
 
     test('a unit that systemd did not find can be started after its file was written', async () => {
@@ -245,20 +247,20 @@ export function describeSystemdContract(name: string, make: () => Promise<System
       await seen.write('web@.service', service('ExecStart=/bin/false'));
       expect(await start('web@1.service', sleeper)).toBe('done');
       await seen.becomes('web@1.service', 'active/running');
-      const details = (await systemd.details(['web@1.service'])).get('web@1.service');
+      const details = await contract.details('web@1.service');
       expect(details?.fragmentPath).toMatch(/\/web@1\.service$/);
     });
 
     test('a changed file of a loaded unit takes effect after a reload only', async () => {
       await start('edit.service', sleeper);
       await seen.write('edit.service', service('Type=oneshot', 'ExecStart=/bin/false'));
-      const stale = (await systemd.details(['edit.service'])).get('edit.service');
+      const stale = await contract.details('edit.service');
       expect(stale?.needDaemonReload).toBe(true);
       await systemd.restart('edit.service');
       expect(await seen.endOf('edit.service', 'restart')).toBe('done');
 
       await Promise.all([systemd.reload(), systemd.reload(), systemd.reload()]);
-      const fresh = (await systemd.details(['edit.service'])).get('edit.service');
+      const fresh = await contract.details('edit.service');
       expect(fresh?.needDaemonReload).toBe(false);
       await systemd.restart('edit.service');
       expect(await seen.endOf('edit.service', 'restart')).toBe('failed');
@@ -293,11 +295,11 @@ export function describeSystemdContract(name: string, make: () => Promise<System
 
     test('files and units survive a restart of musterd', async () => {
       await start('survivor.service', sleeper);
-      const before = await systemd.details(['survivor.service']);
+      const before = await contract.details('survivor.service');
       const { systemd: other, close } = await contract.reopen();
       try {
         expect((await other.files()).get('survivor.service')).toBe(sha1(sleeper));
-        expect(await other.details(['survivor.service'])).toEqual(before);
+        expect(await contract.details('survivor.service')).toEqual(before);
       } finally {
         await close();
       }

@@ -1,4 +1,4 @@
-import { busInterfaceWithResult, templateOf, unitObjectPath } from './unit-names.ts';
+import { busInterfaceWithResult, unitObjectPath } from './unit-names.ts';
 
 test.each([
   ['a.service', 'a_2eservice'],
@@ -8,16 +8,6 @@ test.each([
   ['ä.service', '_c3_a4_2eservice'],
 ])('%s has the path that sd_bus_path_encode gives it', (name, encoded) => {
   expect(unitObjectPath(name)).toBe(`/org/freedesktop/systemd1/unit/${encoded}`);
-});
-
-test.each([
-  ['web@1.service', 'web@.service'],
-  ['web@a.b@c.service', 'web@.service'],
-  ['web@.service', null],
-  ['web.service', null],
-  ['@1.service', null],
-])('%s is an instance of %s', (name, template) => {
-  expect(templateOf(name)).toBe(template);
 });
 
 test.each([

@@ -1,3 +1,5 @@
+import { parseUnitName } from '@muster/core';
+
 /** The name prefix of the oneshot services that run the commands of health checks. */
 export const healthCheckUnitPrefix = 'muster-check-';
 
@@ -15,22 +17,9 @@ export function unitObjectPath(name: string): string {
   return `/org/freedesktop/systemd1/unit/${encoded.join('')}`;
 }
 
-/** Returns the suffix of a unit name, such as `service` for `web@1.service`. */
-export function unitType(name: string): string {
-  return name.slice(name.lastIndexOf('.') + 1);
-}
-
-/** Returns `web@.service` for `web@1.service`, or null if the unit is not an instance. */
-export function templateOf(name: string): string | null {
-  const at = name.indexOf('@');
-  const dot = name.lastIndexOf('.');
-  if (at < 1 || dot <= at + 1) return null;
-  return name.slice(0, at + 1) + name.slice(dot);
-}
-
 /** Returns the D-Bus interface that has the unit's `Result`, or null if its type has none. */
 export function busInterfaceWithResult(name: string): string | null {
-  const type = unitType(name);
+  const { type } = parseUnitName(name);
   if (!withResult.has(type)) return null;
   return `org.freedesktop.systemd1.${type.slice(0, 1).toUpperCase()}${type.slice(1)}`;
 }

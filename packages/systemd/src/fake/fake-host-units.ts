@@ -1,5 +1,4 @@
-import { HostUnitError } from '@muster/core';
-import { templateOf } from '../dbus/unit-names.ts';
+import { HostUnitError, templateOf } from '@muster/core';
 
 /** The units of the host, which muster must not touch. */
 export class FakeHostUnits extends Map<string, 'fragment' | 'mask'> {

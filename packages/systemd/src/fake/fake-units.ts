@@ -1,6 +1,5 @@
-import { skippedStartResult } from '@muster/core';
+import { skippedStartResult, parseUnitName } from '@muster/core';
 import type { Clock, JobEnd, LoadedUnit, ProcessExit } from '@muster/core';
-import { unitType } from '../dbus/unit-names.ts';
 import { FakeMarks } from './fake-marks.ts';
 import { newUnit, runOf } from './fake-unit.ts';
 import type { FakeJob, FakeUnit, LinkedUnits } from './fake-unit.ts';
@@ -223,8 +222,9 @@ export class FakeUnits {
 
   activate(unit: FakeUnit): void {
     unit.invocationId ??= this.#newInvocationId();
-    if (unitType(unit.name) === 'service') unit.mainPid = this.#count() + 100_000;
-    const subState = this.#scripts.get(unit.name)?.subState ?? subStates[unitType(unit.name)];
+    if (parseUnitName(unit.name).type === 'service') unit.mainPid = this.#count() + 100_000;
+    const subState =
+      this.#scripts.get(unit.name)?.subState ?? subStates[parseUnitName(unit.name).type];
     this.#setState(unit, 'active', subState ?? 'active');
   }
 

@@ -22,6 +22,7 @@ async function make(): Promise<SystemdContract> {
     addHostUnit: async (name, kind) => systemd.addHostUnit(name, kind),
     tamper: async (name) => systemd.tamper(name),
     crash: async (name) => systemd.crash(name),
+    details: async (name) => (await systemd.details([name])).get(name),
     reopen: async () => ({ systemd, close: async () => undefined }),
     close: async () => undefined,
   };

@@ -6,15 +6,9 @@ import type {
   LeaseDeadlines,
   Revision,
 } from '@muster/core';
-import type {
-  LoadedUnit,
-  JobRunMark,
-  InvocationTimes,
-  SystemdUnitDetails,
-  InvocationResult,
-} from '@muster/core';
+import type { LoadedUnit, JobRunMark, InvocationTimes, InvocationResult } from '@muster/core';
 import type { Systemd, Unsubscribe } from '@muster/core';
-import { SystemdUnavailableError } from '@muster/core';
+import { SystemdUnavailableError, templateOf } from '@muster/core';
 import { isLeaseBound } from '../files/lease-binding.ts';
 import { FakeGuard } from './fake-guard.ts';
 import { FakeHostUnits } from './fake-host-units.ts';
@@ -26,7 +20,6 @@ import { runOf, timesOf } from './fake-unit.ts';
 import type { FakeUnit } from './fake-unit.ts';
 import { FakeUnits } from './fake-units.ts';
 import { machineShutsDown, noSuchUnit } from './refusals.ts';
-import { templateOf } from '../dbus/unit-names.ts';
 import type { UnitScript } from './unit-script.ts';
 
 /**
@@ -204,7 +197,7 @@ export class FakeSystemd implements Systemd {
     return invocationId === null || run?.invocationId === invocationId ? run : null;
   }
 
-  async details(names: readonly string[]): Promise<ReadonlyMap<string, SystemdUnitDetails>> {
+  async details(names: readonly string[]) {
     this.#answer();
     return this.#pick(names, (unit) => ({
       ...runOf(unit),

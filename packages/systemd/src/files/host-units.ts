@@ -1,6 +1,5 @@
 import { lstatSync, readdirSync, readlinkSync, statSync } from 'node:fs';
-import { tryOrNull } from '@muster/core';
-import { templateOf } from '../dbus/unit-names.ts';
+import { tryOrNull, templateOf } from '@muster/core';
 
 /** Returns the load path without muster's directory, which may appear there under another path. */
 export function hostUnitDirectories(

@@ -1,6 +1,5 @@
 import { createHash } from 'node:crypto';
-import { unitFactsOf } from '@muster/core';
-import { unitType } from '../dbus/unit-names.ts';
+import { unitFactsOf, parseUnitName } from '@muster/core';
 
 /** The unit that stops lease-bound units when this machine has lost its lease. See `LeaseGuard`. */
 export const leaseGuardUnitName = 'muster-lease.service';
@@ -19,7 +18,7 @@ export function isLeaseBound(name: string, text: string): boolean {
 export function addLeaseGuardDependency(name: string, text: string, directory: string): string {
   if (!isLeaseBound(name, text)) return text;
   const lines = ['[Unit]', `BindsTo=${leaseGuardUnitName}`, `After=${leaseGuardUnitName}`];
-  if (unitType(name) === 'service') {
+  if (parseUnitName(name).type === 'service') {
     lines.push('[Service]', `EnvironmentFile=${escapeSpecifiers(epochFilePath(directory, name))}`);
   }
   return `${text}${leaseBindingHeader}${lines.join('\n')}\n`;

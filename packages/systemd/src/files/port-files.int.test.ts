@@ -6,6 +6,7 @@ import { CheckCommandRunner } from '../commands/check-commands.ts';
 import { observe } from '../contract/observe.ts';
 import { openSystemd } from '../manager/manager.ts';
 import { eventually, memoryLog } from '../testing/fixture.ts';
+import { unitDetails } from '../testing/unit-details.ts';
 import { uptimeClock } from '../testing/uptime-clock.ts';
 import { noUserManagerReason, startUserManager } from '../testing/user-manager.ts';
 import { openAutoPortFiles } from './port-files.ts';
@@ -34,7 +35,7 @@ function suite(): void {
     const runsWith = async (port: number): Promise<true | null> => {
       const [loaded] = await systemd.findUnits([unit]);
       if (loaded?.activeState !== 'active' || loaded.job !== null) return null;
-      const pid = (await systemd.details([unit])).get(unit)?.mainPid;
+      const pid = (await unitDetails(manager, unit))?.mainPid;
       return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(String(port)) || null;
     };
     try {

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { errorCodeOf } from '@muster/core';
+import { fallbackOnErrorCodes } from '@muster/core';
 import { managerCgroup, unitCgroups } from '../manager/use-meter.ts';
 import { unlessMissing } from '../programs/system-errors.ts';
 
@@ -28,10 +28,8 @@ export function systemUnitCgroups(): ReadonlyMap<string, string> {
 export async function findReplacedFile(cgroup: string, root = ''): Promise<ReplacedFile | null> {
   for (const pid of processesIn(cgroup)) {
     // This read waits for a lock of the process, so it must not block the event loop.
-    const maps = await readFile(`/proc/${pid}/maps`, 'utf8').catch((error: unknown) => {
-      if (['ENOENT', 'ESRCH'].includes(errorCodeOf(error))) return '';
-      throw error;
-    });
+    const reading = readFile(`/proc/${pid}/maps`, 'utf8');
+    const maps = await reading.catch(fallbackOnErrorCodes(['ENOENT', 'ESRCH'], ''));
     if (!maps.includes(' (deleted)')) continue;
     for (const [, file = ''] of maps.matchAll(deletedCode))
       if (wasInstalled(file, root) && seesHostFile(pid, file, root)) return { pid, file };

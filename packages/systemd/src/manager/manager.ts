@@ -8,7 +8,6 @@ import type {
   JobRunMark,
   InvocationTimes,
   Systemd,
-  SystemdUnitDetails,
   InvocationResult,
   Unsubscribe,
 } from '@muster/core';
@@ -164,10 +163,6 @@ class LocalSystemd implements Systemd {
 
   pastRun(name: string, invocationId: string | null): Promise<InvocationResult | null> {
     return readRunResultFromJournal(this.#options, name, invocationId);
-  }
-
-  details(names: readonly string[]): Promise<ReadonlyMap<string, SystemdUnitDetails>> {
-    return this.#reader.details(names);
   }
 
   start(name: string): Promise<void> {

@@ -1,13 +1,6 @@
-import type {
-  LoadedUnit,
-  InvocationTimes,
-  SystemdUnitDetails,
-  InvocationResult,
-  ClockAndLog,
-} from '@muster/core';
+import type { LoadedUnit, InvocationTimes, InvocationResult, ClockAndLog } from '@muster/core';
 import { SystemdRefusedError } from '@muster/core';
 import { isNoSuchUnit } from '../dbus/bus-errors.ts';
-import { asString } from '../dbus/dbus-values.ts';
 import type { ManagerCalls } from '../dbus/manager-calls.ts';
 import { busInterfaceWithResult } from '../dbus/unit-names.ts';
 import { readInvocationResult, serviceInterface, unitInterface } from '../dbus/unit-run.ts';
@@ -26,7 +19,6 @@ export class UnitReader {
 
   constructor(options: ReaderOptions) {
     this.#calls = options.calls;
-
     this.#options = options;
   }
 
@@ -74,26 +66,6 @@ export class UnitReader {
     // Reading the property would load a service that has ended.
     if (readExportedInvocationId(this.#options.exportDirectory, name) === null) return 0;
     return Number(await this.#calls.property(name, serviceInterface, 'MainPID'));
-  }
-
-  details(names: readonly string[]): Promise<ReadonlyMap<string, SystemdUnitDetails>> {
-    return this.#forEach(names, async (name) => {
-      const isService = name.endsWith('.service');
-      const [, run, fragmentPath, needDaemonReload, mainPid] = await Promise.all([
-        // This call comes first, because reading a property would load the unit.
-        this.#calls.call('GetUnit', 's', [name]),
-        this.#run(name),
-        this.#calls.property(name, unitInterface, 'FragmentPath'),
-        this.#calls.property(name, unitInterface, 'NeedDaemonReload'),
-        isService ? this.#calls.property(name, serviceInterface, 'MainPID') : 0,
-      ]);
-      return {
-        ...run,
-        fragmentPath: asString(fragmentPath),
-        needDaemonReload: needDaemonReload === true,
-        mainPid: Number(mainPid),
-      };
-    });
   }
 
   #run(name: string): Promise<InvocationResult> {

@@ -1,10 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Listeners, messageOf, Mutex, ExecRefusedError } from '@muster/core';
+import { Listeners, messageOf, Mutex, ExecRefusedError, templateOf } from '@muster/core';
 import type { ExecHandle, ExecRunner, ExecRequest, Unsubscribe } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
-import { templateOf } from '../dbus/unit-names.ts';
 import type { LogindInhibitor } from '../host/host-system.ts';
 import { ExecSession } from './local-run.ts';
 import { planExec, validateExecRequest } from './plan-run.ts';

@@ -5,11 +5,11 @@ import {
   quadletTypeIn,
   ExecRefusedError,
   serializeUnitFile,
+  parseUnitName,
 } from '@muster/core';
 import type { ContainerRuntime, ExecRequest } from '@muster/core';
 import { readConfinedMark } from '@muster/core/confinement';
 import { asArray, asString } from '../dbus/dbus-values.ts';
-import { unitType } from '../dbus/unit-names.ts';
 import { isGenerated } from '../files/generated-text.ts';
 import { isLeaseBound } from '../files/lease-binding.ts';
 import { readManagedUnitFile } from '../files/unit-files.ts';
@@ -71,10 +71,11 @@ export async function planExec(
   tag: string,
 ): Promise<ExecPlan> {
   const { units } = parts;
-  const isTimer = unitType(request.unit) === 'timer';
+  const isTimer = parseUnitName(request.unit).type === 'timer';
   const named = ownFile(units, request.unit);
   const unit = (isTimer ? unitFactsOf(request.unit, named.text).triggered : null) ?? request.unit;
-  if (unitType(unit) !== 'service') refuse(`${unit} has no command: name a service or a timer`);
+  if (parseUnitName(unit).type !== 'service')
+    refuse(`${unit} has no command: name a service or a timer`);
   const { hash, text: written } = isTimer ? ownFile(units, unit) : named;
   const project = readConfinedMark(written)?.project;
   if ((readConfinedMark(named.text)?.project ?? project) !== project)
@@ -134,7 +135,7 @@ async function checkJob(
   const { isOnce, isOneshot } = unitFactsOf(unit, text);
   if (isOnce) refuse(`${unit} has Once=yes: musterctl restart ${unit} runs it again`);
   const triggers = asArray(await units.ofUnit(unit, 'TriggeredBy')).map(asString);
-  if (!isOneshot && !isTimer && !triggers.some((name) => unitType(name) === 'timer'))
+  if (!isOneshot && !isTimer && !triggers.some((name) => parseUnitName(name).type === 'timer'))
     refuse(`${unit} is neither a oneshot nor the job of a timer: name a command after --`);
   if ((await units.phase(unit)) === 'exited')
     refuse(`${unit} has RemainAfterExit=yes and is still active: musterctl stop ${unit} first`);

@@ -1,6 +1,6 @@
-import { conditionOf, needsAttention } from '@muster/core/browser';
+import { conditionOf, needsAttention, templateOrName } from '@muster/core/browser';
 import type { EventBody } from '@muster/protocol';
-import { formatNumber, isTemplate, templateOrUnitName } from './text.ts';
+import { formatNumber, isTemplate } from './text.ts';
 
 /** The fields of an event that the page keeps. */
 export interface EventEntry extends Pick<
@@ -110,7 +110,7 @@ export function groupEventsIntoLines(
   for (const entry of entries.toReversed()) {
     const unit = entry.unit ?? '';
     // A template has a line of its own, because it is not one of its instances.
-    const key = `${templateOrUnitName(unit)} ${isTemplate(unit)} ${entry.what}`;
+    const key = `${templateOrName(unit)} ${isTemplate(unit)} ${entry.what}`;
     const copy = `${entry.unit} ${entry.machine}`;
     let fold = open.get(key);
     if (fold === undefined || fold.copies.has(copy) || !isNear(fold.entry, entry)) {
@@ -139,5 +139,5 @@ function foldedText({ unit, text, what }: EventEntry, units: number, copies: num
   if (unit === null) return `${formatNumber(copies)} machines ${what}`;
   return units === 1
     ? `${unit} on ${formatNumber(copies)} machines: ${what}`
-    : `${formatNumber(units)} instances of ${templateOrUnitName(unit)}: ${what}`;
+    : `${formatNumber(units)} instances of ${templateOrName(unit)}: ${what}`;
 }

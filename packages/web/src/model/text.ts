@@ -16,12 +16,6 @@ export function shortUnitName(unit: string): string {
   return unit.replace(/\.service$/, '');
 }
 
-/** Returns the template of an instance. Any other unit is a group of its own. */
-export function templateOrUnitName(unit: string): string {
-  const at = unit.indexOf('@');
-  return at === -1 ? unit : unit.slice(0, at + 1) + unit.slice(unit.lastIndexOf('.'));
-}
-
 export function instanceNameOf(unit: string): string {
   return unit.slice(unit.indexOf('@') + 1, unit.lastIndexOf('.'));
 }

@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { groupBy } from '@muster/core/browser';
+import { groupBy, templateOrName } from '@muster/core/browser';
 import { machineBadge } from '../model/cluster.ts';
 import type { Copy, Machine } from '../model/cluster.ts';
 import { isProblemStatus, statusLabel } from '../model/status.ts';
@@ -13,7 +13,6 @@ import {
   pluralize,
   sanitizeText,
   shortUnitName,
-  templateOrUnitName,
 } from '../model/text.ts';
 import { StatusIcon, Text } from './text.tsx';
 import { machineHref, unitHref } from './url-hash.ts';
@@ -65,7 +64,7 @@ export function MachineUnitNames(props: Props) {
   );
   return (
     <Tile {...props}>
-      {[...groupBy(copies, ({ unit }) => templateOrUnitName(unit))].map(([group, members]) =>
+      {[...groupBy(copies, ({ unit }) => templateOrName(unit))].map(([group, members]) =>
         isTemplate(group) ? (
           <p key={group} class="instances">
             <span class={members.some(({ unit }) => isLit(props, unit)) ? '' : 'dim'}>

@@ -1,5 +1,5 @@
 import { useMemo, useState } from 'preact/hooks';
-import { groupBy } from '@muster/core/browser';
+import { groupBy, templateOrName } from '@muster/core/browser';
 import type { NonEmptyArray } from '@muster/core/browser';
 import { machineBadge, machineName } from '../model/cluster.ts';
 import type { Cluster, Unit } from '../model/cluster.ts';
@@ -21,7 +21,6 @@ import {
   pluralize,
   shortUnitName,
   splitSearchWords,
-  templateOrUnitName,
 } from '../model/text.ts';
 import { FilterButtons, selectedFilter, ShowMoreList } from '../parts/controls.tsx';
 import { CopyState, RowLink } from '../parts/copy-row.tsx';
@@ -77,8 +76,8 @@ export function UnitsView() {
 /** Returns the matching units for each status filter. Templates with instances are hidden. */
 function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]> {
   const units = [...cluster.units.values()];
-  const instances = [...cluster.units.keys()].filter((name) => templateOrUnitName(name) !== name);
-  const inUse = new Set(instances.map(templateOrUnitName));
+  const instances = [...cluster.units.keys()].filter((name) => templateOrName(name) !== name);
+  const inUse = new Set(instances.map(templateOrName));
   const textOf = ({ body, copies }: Unit): string =>
     `${body.name} ${body.description ?? ''} ${copies.map(({ machine }) => machineName(cluster, machine)).join(' ')}`;
   const found = units.filter(
@@ -96,7 +95,7 @@ function search(cluster: Cluster, words: readonly string[]): Map<string, Unit[]>
 }
 
 function groupsOf(found: readonly Unit[]): Group[] {
-  return [...groupBy(found, ({ body }) => templateOrUnitName(body.name))]
+  return [...groupBy(found, ({ body }) => templateOrName(body.name))]
     .map(([name, units]) => ({
       name,
       units,
