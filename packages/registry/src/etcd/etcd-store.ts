@@ -91,7 +91,11 @@ export class EtcdStore extends FailoverStore<SingleMemberStore> {
     if (known !== undefined) return known.request(doing, call, deadlineMs);
     const tls = endpoint.startsWith('http:') ? undefined : this.#options.tls;
     const member = new SingleMemberStore({ endpoint, tls, title: endpoint });
-    return member.request(doing, call, deadlineMs).finally(() => member.close());
+    try {
+      return await member.request(doing, call, deadlineMs);
+    } finally {
+      await member.close();
+    }
   }
 
   override async close(): Promise<void> {

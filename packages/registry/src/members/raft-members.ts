@@ -94,6 +94,10 @@ export class EtcdMembershipClient {
       throw new StoreUnavailableError(`etcd at ${member.peerUrl} has not started yet`);
     }
     const store = this.#store.at(member.clientUrl);
-    return store.request(doing, call).finally(() => store.close());
+    try {
+      return await store.request(doing, call);
+    } finally {
+      await store.close();
+    }
   }
 }

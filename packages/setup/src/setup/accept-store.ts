@@ -42,10 +42,7 @@ export async function trustConfiguredEtcd(
   if (known === null && units.length === 0)
     throw new SetupError('this machine has had no store, so there is nothing to accept');
   step('reading the store');
-  const store = await openStore(setup);
-  const peek = await readEtcdUnverified(store, config.etcd.prefix, facts.id).finally(() =>
-    store.close(),
-  );
+  const peek = await readStore(setup);
   const isTrusted =
     known != null && (await checkStore(setup, known).then(() => true, catchUntrustedStore));
   if (isTrusted) say('This machine has accepted its store, but musterd does not work with it.');
@@ -71,6 +68,15 @@ export async function trustConfiguredEtcd(
   say(
     'musterd trusts the store. Accept it on each machine; "musterctl accept" then lists the kept units.',
   );
+}
+
+async function readStore(setup: Setup): Promise<UnverifiedStoreRead> {
+  const store = await openStore(setup);
+  try {
+    return await readEtcdUnverified(store, setup.config.etcd.prefix, setup.facts.id);
+  } finally {
+    await store.close();
+  }
 }
 
 async function openStore({ config: { etcd }, facts }: Setup): Promise<Store> {

@@ -131,7 +131,11 @@ export class LocalTimers implements SystemdTimers {
     this.#flushing.add(name);
     try {
       const file = await open(this.#path(name));
-      await file.sync().finally(() => file.close());
+      try {
+        await file.sync();
+      } finally {
+        await file.close();
+      }
     } catch (err) {
       this.#options.log.debug({ unit: name, err }, 'stamp file not flushed');
     }
