@@ -13,4 +13,4 @@ export { conditionOf } from './status/condition.ts';
 export { healthCheckNote, explainFailure, needsAttention } from './status/failure-phrases.ts';
 export { shortList } from './text/first-few.ts';
 export { formatBytes } from './text/quantities.ts';
-export { templateOrName } from './unit-file/unit-name.ts';
+export { parseUnitName, templateOrName } from './unit-file/unit-name.ts';

@@ -16,10 +16,6 @@ export function shortUnitName(unit: string): string {
   return unit.replace(/\.service$/, '');
 }
 
-export function instanceNameOf(unit: string): string {
-  return unit.slice(unit.indexOf('@') + 1, unit.lastIndexOf('.'));
-}
-
 export function isTemplate(unit: string): boolean {
   return /^[^@]+@\.[a-z]+$/.test(unit);
 }

@@ -1,12 +1,11 @@
 import type { ComponentChildren } from 'preact';
 import { useState } from 'preact/hooks';
-import { groupBy, templateOrName } from '@muster/core/browser';
+import { groupBy, templateOrName, parseUnitName } from '@muster/core/browser';
 import { machineBadge } from '../model/cluster.ts';
 import type { Copy, Machine } from '../model/cluster.ts';
 import { isProblemStatus, statusLabel } from '../model/status.ts';
 import type { DisplayStatus } from '../model/status.ts';
 import {
-  instanceNameOf,
   isTemplate,
   joinWithDots,
   naturalOrder,
@@ -70,7 +69,7 @@ export function MachineUnitNames(props: Props) {
             <span class={members.some(({ unit }) => isLit(props, unit)) ? '' : 'dim'}>
               {group.replace(/@(\.service$)?/, '')}
             </span>
-            {members.map((copy) => link(copy, `@${instanceNameOf(copy.unit)}`))}
+            {members.map((copy) => link(copy, `@${parseUnitName(copy.unit).instance}`))}
           </p>
         ) : (
           <p key={group}>{link(members[0], shortUnitName(group))}</p>

@@ -1,12 +1,11 @@
 import { useMemo, useRef, useState } from 'preact/hooks';
-import { groupBy, shortList } from '@muster/core/browser';
+import { groupBy, shortList, parseUnitName } from '@muster/core/browser';
 import type { PlacementExplainBody, UnitDetailBody } from '@muster/protocol';
 import { unitApiPath } from '../live/requests.ts';
 import { machineName } from '../model/cluster.ts';
 import type { Copy, Unit } from '../model/cluster.ts';
 import { problemsFirst } from '../model/status.ts';
 import {
-  instanceNameOf,
   isTemplate,
   joinWithDots,
   naturalOrder,
@@ -70,7 +69,8 @@ export function UnitView({ name }: { name: string }) {
 function summaryOf({ body }: Unit): string {
   const { name, description, desiredState, isGlobal, project, origin } = body;
   return joinWithDots(
-    description && sanitizeText(description, 200).replace(/%i/gi, instanceNameOf(name)),
+    description &&
+      sanitizeText(description, 200).replace(/%i/gi, parseUnitName(name).instance ?? ''),
     `desired state: ${desiredState}`,
     isGlobal && 'global',
     project && `project ${project}`,

@@ -1,5 +1,5 @@
 import { useMemo, useState } from 'preact/hooks';
-import { groupBy, templateOrName } from '@muster/core/browser';
+import { groupBy, templateOrName, parseUnitName } from '@muster/core/browser';
 import type { NonEmptyArray } from '@muster/core/browser';
 import { machineBadge, machineName } from '../model/cluster.ts';
 import type { Cluster, Unit } from '../model/cluster.ts';
@@ -14,7 +14,6 @@ import type { DisplayStatus } from '../model/status.ts';
 import {
   containsAllWords,
   formatNumber,
-  instanceNameOf,
   isTemplate,
   joinWithDots,
   naturalOrder,
@@ -146,7 +145,10 @@ function UnitRow({ unit: { body, copies, status } }: { unit: Unit }) {
       <LinkedText
         of={copies.length > 1 ? pluralize(copies.length, 'machine') : (first?.machine ?? '')}
       />
-      <Text of={body.description?.replace(/%i/gi, instanceNameOf(body.name)) ?? ''} limit={120} />
+      <Text
+        of={body.description?.replace(/%i/gi, parseUnitName(body.name).instance ?? '') ?? ''}
+        limit={120}
+      />
     </div>
   );
 }
