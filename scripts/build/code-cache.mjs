@@ -8,6 +8,9 @@ import { Script } from 'node:vm';
 /** A longer chunk is mostly a string, such as a packed library, which the cache would only repeat. */
 const maxCachedLength = 50_000;
 
+/** A chunk that contains this comment is left out of the cache. */
+export const uncachedMark = '/*uncached*/';
+
 /** Returns the cache for the text of a program. It fits only the Node.js that runs this. */
 export function createCodeCache(program) {
   const [, buildId] = program.match(/^const buildId = '(\w+)';$/m);
@@ -19,7 +22,7 @@ export function createCodeCache(program) {
     ([, line, text]) => {
       const options = { filename: 'musterctl.cjs', lineOffset: Number(line) };
       const script = new Script(text.replaceAll('\n//', '\n'), options);
-      return text.length > maxCachedLength ? null : script;
+      return text.length > maxCachedLength || text.includes(uncachedMark) ? null : script;
     },
   );
   setFlagsFromString('--lazy');

@@ -8,7 +8,11 @@ import { mkdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { isBuiltin } from 'node:module';
 import path from 'node:path';
 import { build } from 'esbuild';
-import { createCodeCache, openCodeCache } from './code-cache.mjs';
+import { createCodeCache, openCodeCache, uncachedMark } from './code-cache.mjs';
+
+/** This code serves commands that take seconds, so its cache would only enlarge the packages. */
+const slowCode =
+  /cli\/src\/(?:backups|compose|data-\w+|file-changes|servers|setup|sync|web)\/|\/tar\//;
 
 /** Like esbuild's `build` with one entry point, an `outfile` and an external source map. */
 export async function buildSplit({ outfile, banner, entryPoints, plugins, ...options }) {
@@ -36,7 +40,8 @@ export async function buildSplit({ outfile, banner, entryPoints, plugins, ...opt
     });
     const output = path.relative('.', path.resolve(outfile, '..', name));
     compareImports(name, replaced, metafile.outputs[output].imports);
-    return source;
+    const isSlow = Object.keys(metafile.outputs[output].inputs).some((file) => slowCode.test(file));
+    return isSlow ? source + uncachedMark : source;
   });
   const lines = `${banner.js}
 const buildId = '${createHash('sha256').update(sources.join('')).digest('hex')}';
