@@ -78,7 +78,7 @@ test('the data of a job with a timer are backed up and restored without running 
 ExecStart=sh -c "echo run >>%S/dump/runs"\n[X-Fleet]\nSticky=yes\nBackup=2099-01-01\nBackupStop=yes\n`,
     'dump.timer': '[Timer]\nOnCalendar=2099-01-01\n[X-Fleet]\nMachineOf=dump.service\n',
   });
-  const runs = (): Promise<string> => lab.sh(1, 'cat /var/lib/dump/runs');
+  const runs = (): Promise<string> => lab.sh(1, 'musterctl run dump -- cat /var/lib/dump/runs');
   await ctl('run dump');
   await ctl('data backup dump');
   await ctl('run dump');

@@ -2,8 +2,8 @@
 // needs: root:bare-trixie sshd release:3bfc87dc
 // suite: nightly
 import { copyFileSync } from 'node:fs';
-import { version } from '@muster/core';
 import { Lab } from '@muster/lab/lab';
+import { version } from '@muster/lab/packages';
 import { buildOf } from '@muster/lab/releases';
 import { Laptop } from './laptop.ts';
 
@@ -33,7 +33,7 @@ test('setup upgrades a cluster of 0.3.0, restarts no unit, and closes no port', 
   const pids = await onBoth('systemctl show -P MainPID kept');
   expect(pids).not.toContain('0');
 
-  const said = await laptop.sh('musterctl setup --yes m1 m2');
+  const said = await laptop.sh('musterctl setup --yes m1 m2 --install nftables');
   expect(said).toMatch(/m1 .* server +upgrade to muster.*\nm2 .* worker +upgrade to muster/);
   expect(await laptop.sh('musterctl list-machines --no-legend --fields=version')).toBe(
     `${version}\n${version}`,
