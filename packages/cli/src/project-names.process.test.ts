@@ -131,7 +131,7 @@ test('a large project fits on a screen, with the failed unit first', async () =>
   made.fail('worker-9.service', 1);
   const shown = await lines('status store');
   expect(shown.length).toBeLessThanOrEqual(24);
-  expect(shown[6]).toMatch(/^worker-9.service/);
+  expect(shown[7]).toMatch(/^worker-9.service/);
   expect(shown).toContain('  and 32 more: musterctl list-units store');
 });
 
