@@ -46,13 +46,14 @@ test.each([
 // These download all dependencies several times, which is too slow for `npm run test:lab`.
 for (const major of builds === undefined ? [] : [10, 11]) {
   describe(`npm ${major}`, () => {
+    const trust = 'NODE_EXTRA_CA_CERTS=$TEST_CA_CERTS';
     let npm: string;
     beforeEach(async () => {
       await sh(
-        `npm install --prefix tool npm@${major}; git clone -q '${repository}' clone`,
+        `${trust} npm install --prefix tool npm@${major}; git clone -q '${repository}' clone`,
         scratch,
       );
-      npm = `PATH=${scratch}/tool/node_modules/.bin:$PATH npm`;
+      npm = `${trust} PATH=${scratch}/tool/node_modules/.bin:$PATH npm`;
     });
 
     test('installs what `npm pack` makes of a fresh clone', async () => {
