@@ -300,6 +300,10 @@ export function describeSystemdContract(name: string, make: () => Promise<System
       try {
         expect((await other.files()).get('survivor.service')).toBe(sha1(sleeper));
         expect(await contract.details('survivor.service')).toEqual(before);
+        const runs = await other.runs(await other.findUnits(['survivor.service']));
+        expect([...runs.values()]).toEqual([
+          { result: 'success', exit: null, invocationId: before?.invocationId },
+        ]);
       } finally {
         await close();
       }
