@@ -71,9 +71,10 @@ installed_form() {
 
 # Prints the pid on this system of the etcd in machine $1. Returns 1 if there is none.
 installed_etcd_pid() {
-  local pid
+  local pid name
   for pid in $(cgroup_pids "m$1"); do
-    if [[ $(cat "/proc/$pid/comm" 2>/dev/null) == etcd ]]; then printf '%s' "$pid" && return; fi
+    # A program for each process would take seconds on a machine with hundreds of units.
+    if read -r name 2>/dev/null <"/proc/$pid/comm" && [[ $name == etcd ]]; then printf '%s' "$pid" && return; fi
   done
   return 1
 }

@@ -55,6 +55,8 @@ interface AtRest {
   readonly memory: readonly (Process & { name: string })[];
   readonly writes: number;
   readonly renewals: number;
+  /** The time in which those were counted, which includes reading the processes. */
+  readonly countedSeconds: number;
 }
 
 function largest(all: readonly Process[]): AtRest['memory'] {
@@ -89,6 +91,7 @@ export async function measureRest(cluster: Cluster, forSeconds: number): Promise
     memory: largest(after),
     writes: etcdAfter.revision - etcdBefore.revision,
     renewals: etcdAfter.leaseRenewals - etcdBefore.leaseRenewals,
+    countedSeconds: Math.round((performance.now() - began) / 1000),
   };
 }
 
@@ -96,14 +99,17 @@ export async function restRows(
   cluster: Cluster,
   { forSeconds, present }: { forSeconds: number; present: number },
 ): Promise<Row[]> {
-  const { cpu, memory, writes, renewals } = await measureRest(cluster, forSeconds);
+  const { cpu, memory, writes, renewals, countedSeconds } = await measureRest(cluster, forSeconds);
   const at = `at rest, ${present} units`;
   return [
     ...cpu.map(({ name, percent }) =>
       plain(`CPU ${at}: ${name}`, `${percent.toFixed(2)} % of a core`),
     ),
     {
-      ...plain(`etcd writes ${at}, ${forSeconds} s`, `${writes} (and ${renewals} lease renewals)`),
+      ...plain(
+        `etcd writes ${at}, ${countedSeconds} s`,
+        `${writes} (and ${renewals} lease renewals)`,
+      ),
       hasFailed: writes !== 0,
     },
     ...memory.map((each) => memoryRow(at, each)),
