@@ -43,7 +43,9 @@ export function parseCounters(answer: string): WorkerCounters | null {
     // The 502 and 504 that HAProxy sends in a server's place are only in `eresp`. HAProxy 3.0 counts
     // some twice there, and retries too, so it is limited to the requests that ended unanswered.
     const ended = count('stot') - count('scur') - count('wredis');
-    const unanswered = isRoute ? 0 : Math.min(count('eresp'), Math.max(0, ended - responses));
+    // If a server closes during an upload, HAProxy 2.6 may record its 502 without a status.
+    const missing = isRoute ? count('hrsp_other') - count('cli_abrt') : ended - responses;
+    const unanswered = Math.min(count('eresp'), Math.max(0, missing));
     const key = `${name}/${isRoute ? '' : server}`;
     // The main backend has counted the retried requests too. A backend's row follows its servers.
     const add = (field: 'requests' | 'errors', value: number): number =>
