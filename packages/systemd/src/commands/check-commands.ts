@@ -52,6 +52,7 @@ interface Copy {
 
 /** How long a command that was killed may take to end. */
 const graceMs = 5_000;
+const killEveryMs = 500;
 
 /**
  * Runs the commands of checks, each in a generated oneshot. systemd loads its file for each probe
@@ -125,8 +126,11 @@ export class CheckCommandRunner {
         throw new SystemdUnavailableError('the connection to systemd was lost');
       if (outcome === 'ended') return await this.#readEnd(name);
       const [everything, sigkill] = ['all', 9];
-      await Promise.allSettled([calls.call('KillUnit', 'ssi', [name, everything, sigkill])]);
-      await withTimeout(ended, graceMs, clock);
+      // The signal is repeated, because it has no effect while the job is still queued.
+      for (const until = clock.monotonic() + graceMs; clock.monotonic() < until;) {
+        await Promise.allSettled([calls.call('KillUnit', 'ssi', [name, everything, sigkill])]);
+        if ((await withTimeout(ended, killEveryMs, clock)) !== null) break;
+      }
       return { type: 'timeout' };
     } catch (error) {
       if (!(error instanceof SystemdRefusedError)) throw error;
