@@ -412,7 +412,8 @@ export class Agent {
     const clear = await this.#ports.holdBackClashes(prepared, context);
     const sorted = await this.#ports.sort(await this.leaving.sort(clear, context), context);
     if (this.#applier.postpone(sorted)) this.#loop.kick();
-    await this.#runTasks(sorted.ready, pass);
+    const ready = sorted.ready.filter((task) => !this.#health.mustWaitForCommand(task));
+    await this.#runTasks(ready, pass);
   }
 
   async #runTasks(all: readonly UnitTask[], { source, checkpoints }: Pass): Promise<void> {

@@ -19,7 +19,8 @@ function setUp() {
   };
   const open: ((result: ProbeResult) => void)[] = [];
   const prober = { probe: () => new Promise<ProbeResult>((resolve) => open.push(resolve)) };
-  return { time, open, loops: new ProbeLoops({ prober, clock, log }, nothing) };
+  const onChange = jest.fn();
+  return { time, open, onChange, loops: new ProbeLoops({ prober, clock, log }, onChange) };
 }
 
 function runOf(unit: string, probe: Probe): ProbedServiceRun {
@@ -46,6 +47,21 @@ test.each([
   await settle();
   loops.close();
   expect(run.count.streak).toBe(streak);
+});
+
+test('the command of a stopped loop counts as running until it ends, which is reported', async () => {
+  const { open, onChange, loops } = setUp();
+  const units = ['a.service', 'b.service'];
+  loops.start(runOf('a.service', { type: 'exec', command: 'true' }));
+  loops.start(runOf('b.service', tcp));
+  await settle();
+  for (const unit of units) loops.stop(unit);
+  await settle();
+  expect(units.filter((unit) => loops.hasRunningCommand(unit))).toEqual(['a.service']);
+  for (const end of open) end({ type: 'passed' });
+  await settle();
+  expect(units.filter((unit) => loops.hasRunningCommand(unit))).toEqual([]);
+  expect(onChange).toHaveBeenCalledTimes(1);
 });
 
 test.each<[number, Probe]>([

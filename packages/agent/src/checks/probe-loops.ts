@@ -40,10 +40,12 @@ export class ProbeLoops {
   readonly #loops = new Map<string, { run: ProbedServiceRun; stop: AbortController }>();
   readonly #probes = new Semaphore({ maxPermits: maxProbes });
   readonly #commands = new Semaphore({ maxPermits: maxCommands });
+  /** The unit of each command that is running, by the signal of its loop. */
+  readonly #runningCommands = new Map<AbortSignal, string>();
   #warnedAt = -Infinity;
   #isClosed = false;
 
-  /** @param onChange - called when the state of a check has changed */
+  /** @param onChange - called when the state of a check has changed, or a killed command has ended */
   constructor(options: ProbeLoopsOptions, onChange: () => void) {
     this.#options = options;
     this.#onChange = onChange;
@@ -61,6 +63,10 @@ export class ProbeLoops {
   stop(unit: string): void {
     this.#loops.get(unit)?.stop.abort('stopped');
     this.#loops.delete(unit);
+  }
+
+  hasRunningCommand(unit: string): boolean {
+    return [...this.#runningCommands.values()].includes(unit);
   }
 
   close(): void {
@@ -118,7 +124,9 @@ export class ProbeLoops {
       while (!over.signal.aborted) await clock.sleep(beatMs, over.signal).then(beat);
     })();
     const timeoutMs = probeTimeoutMs(count, check, beatAt);
+    if (check.probe.type === 'exec') this.#runningCommands.set(signal, unit);
     const result = await prober.probe({ unit, text, probe: check.probe, timeoutMs, route }, signal);
+    if (this.#runningCommands.delete(signal) && signal.aborted) this.#onChange();
     over.abort('over');
     beat();
     const isSpoilt = hasStalled && result.type === 'failed' && result.fault.code === 'timeout';

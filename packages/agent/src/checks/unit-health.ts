@@ -105,6 +105,11 @@ export class UnitHealthMonitor {
     return this.#files.get(input)?.checked != null;
   }
 
+  /** A check's command keeps its unit loaded, so an earlier removal would need a daemon-reload. */
+  mustWaitForCommand({ unit, remove }: UnitTask): boolean {
+    return remove && this.#loops.hasRunningCommand(unit);
+  }
+
   /** Stops probing units that are about to stop, since a probe could activate them by socket. */
   beforeTasks(tasks: readonly UnitTask[]): void {
     for (const { unit, job } of tasks) {

@@ -77,7 +77,14 @@ test('a command runs like its unit, and leaves no trace', async () => {
   expect(await sh('stat -c %F /run/checked; ls /run/systemd/system | grep -c muster-check')).toBe(
     'directory\n1',
   );
+  // The drop-in makes a killed command end later than its unit, as it can on a busy machine.
+  const dropIns = '/etc/systemd/system/muster-check-.service.d';
+  const slowEnd = '[Service]\nEnvironment=SLOW_END=1\nExecStopPost=/bin/sleep 2';
+  await sh(`mkdir /root/slow; echo '${slowEnd}' >/root/slow/end.conf; mv /root/slow ${dropIns}`);
+  const hangs = `grep -sc SLOW_END /proc/$(pgrep -nfx 'sleep 600')/environ; true`;
+  await untilPrinted(cluster.lab, 2, hangs, '1');
   await cluster.destroy([unit]);
+  await sh(`rm -r ${dropIns}`);
   const traces = `ls /run/systemd/system | grep muster-check; ls /run/muster/checks
     systemctl list-units --all --no-legend 'muster-check*'; pgrep -fx 'sleep 600'
     ${logged("_PID=1 | grep -E 'muster-check|Check of|^Reloading'")}; true`;
