@@ -6,7 +6,6 @@ import { SystemdUnavailableError } from '@muster/core';
 import { DBusError, Message, MessageFlag, MessageType, Variant, sessionBus } from 'dbus-next';
 import type { MessageBus } from 'dbus-next';
 import { translateBusError } from './bus-errors.ts';
-import { CallEncoder } from './call-encoder.ts';
 
 export interface BusCall {
   readonly destination: string;
@@ -68,7 +67,6 @@ function plainBody(message: Message): readonly unknown[] {
  */
 export class BusConnection {
   readonly #bus: MessageBus;
-  readonly #inner: EventEmitter;
   readonly #stream: Socket;
   readonly #callLimitMs: () => number;
   readonly #pending = new Set<(error: SystemdUnavailableError) => void>();
@@ -91,11 +89,10 @@ export class BusConnection {
         options.onSignal?.({ member: message.member, body: plainBody(message) });
     });
     // dbus-next does not report it when the other side closes the connection normally.
-    this.#inner = privatePart(this.#bus, '_connection', EventEmitter);
-    this.#stream = privatePart(this.#inner, 'stream', Socket);
-    this.#inner.on('end', () => this.#fail('it closed the connection'));
+    const inner = privatePart(this.#bus, '_connection', EventEmitter);
+    this.#stream = privatePart(inner, 'stream', Socket);
+    inner.on('end', () => this.#fail('it closed the connection'));
     this.#stream.on('close', () => this.#fail('the connection was closed'));
-    this.#inner.once('connect', () => this.#useCallEncoder());
     this.#guardHello();
   }
 
@@ -128,17 +125,6 @@ export class BusConnection {
     if (!isSlow) return answer;
     return answer.finally(() => {
       this.#slowCalls -= 1;
-    });
-  }
-
-  /** Wraps the function with which dbus-next encodes and writes a message. */
-  #useCallEncoder(): void {
-    const send = privatePart(this.#inner, 'message', Function);
-    const encoder = new CallEncoder();
-    Reflect.set(this.#inner, 'message', (message: Message) => {
-      const bytes = this.#stream.writable ? encoder.encode(message) : null;
-      if (bytes === null) Reflect.apply(send, undefined, [message]);
-      else this.#stream.write(bytes);
     });
   }
 

@@ -2,39 +2,20 @@ import { Message } from 'dbus-next';
 import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
 import { marshallMessage } from 'dbus-next/lib/marshall-compat.js';
 import fc from 'fast-check';
-import { CallEncoder } from './call-encoder.ts';
 import { UnitListDecoder } from './unit-rows.ts';
 
-const text = fc.string({ unit: 'binary' }).filter((each) => !each.includes('\0'));
 const runs = { seed: 1, numRuns: 200 };
 
-function call(member: string, signature: string, body: readonly unknown[], serial = 1): Message {
+function call(member: string, signature: string, body: readonly unknown[]): Message {
   return new Message({
     destination: 'a.b',
     path: '/a',
     member,
     signature,
     body: [...body],
-    serial,
+    serial: 1,
   });
 }
-
-test('calls have the same bytes as with dbus-next alone', () => {
-  const encoder = new CallEncoder();
-  const members = fc.constantFrom('StartUnit', 'StopUnit');
-  const property = fc.property(
-    members,
-    fc.array(text, { maxLength: 3 }),
-    fc.integer({ min: 1 }),
-    (member, body, serial) => {
-      const message = (): Message => call(member, 's'.repeat(body.length), body, serial);
-      expect(encoder.encode(message())).toEqual(marshallMessage(message())[0]);
-    },
-  );
-  fc.assert(property, runs);
-  expect(encoder.encode(call('KillUnit', 'si', ['a', 9]))).toBeNull();
-  expect(encoder.encode(call('StartUnit', 's', ['a\0b']))).toBeNull();
-});
 
 test('each list of units is read as it was sent, whatever the one before was', () => {
   const rows = new UnitListDecoder();
