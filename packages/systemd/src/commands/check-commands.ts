@@ -74,12 +74,15 @@ export class CheckCommandRunner {
     this.#socketDirectory = join(options.directory, 'checks');
   }
 
-  /** Removes the files that a killed musterd has left. Never throws. */
+  /** Ends the commands and removes the files that a killed musterd has left. Never throws. */
   removeLeftovers(): void {
     this.#remove(this.#socketDirectory);
     try {
-      for (const name of readdirSync(this.#unitDirectory))
-        if (name.startsWith(healthCheckUnitPrefix)) this.#remove(join(this.#unitDirectory, name));
+      for (const name of readdirSync(this.#unitDirectory)) {
+        if (!name.startsWith(healthCheckUnitPrefix)) continue;
+        this.#remove(join(this.#unitDirectory, name));
+        void this.#kill(name);
+      }
     } catch (err) {
       this.#options.log.debug({ err }, 'cannot look for old files of checks');
     }
@@ -125,10 +128,9 @@ export class CheckCommandRunner {
       if (outcome === 'lost')
         throw new SystemdUnavailableError('the connection to systemd was lost');
       if (outcome === 'ended') return await this.#readEnd(name);
-      const [everything, sigkill] = ['all', 9];
       // The signal is repeated, because it has no effect while the job is still queued.
       for (const until = clock.monotonic() + graceMs; clock.monotonic() < until;) {
-        await Promise.allSettled([calls.call('KillUnit', 'ssi', [name, everything, sigkill])]);
+        await this.#kill(name);
         if ((await withTimeout(ended, killEveryMs, clock)) !== null) break;
       }
       return { type: 'timeout' };
@@ -141,6 +143,13 @@ export class CheckCommandRunner {
     } finally {
       this.#waiting.delete(name);
     }
+  }
+
+  /** Ignores a failure, because the command has then ended, or will at its `TimeoutStartSec=`. */
+  #kill(name: string): Promise<unknown> {
+    const [everything, sigkill] = ['all', 9];
+    const killed = this.#connect().call('KillUnit', 'ssi', [name, everything, sigkill]);
+    return Promise.allSettled([killed]);
   }
 
   async #readEnd(name: string): Promise<CheckCommandResult> {
