@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { observe } from '../contract/observe.ts';
 import { healthCheckUnitPrefix } from '../dbus/unit-names.ts';
@@ -21,12 +21,15 @@ async function setUp() {
   const systemd = openSystemd({ ...common, guardDirectory: directory });
   const commands = new CheckCommandRunner({ ...common, directory });
   const successor = new CheckCommandRunner({ ...common, directory });
+  const mark = join(directory, 'started');
+  const command = `/bin/sh -c 'touch ${mark}; exec sleep 600'`;
   return {
     env,
     systemd,
     successor,
     hang: (timeoutMs: number) =>
-      commands.run({ unit, text, command: 'sleep 600', timeoutMs }, new AbortController().signal),
+      commands.run({ unit, text, command, timeoutMs }, new AbortController().signal),
+    hasStarted: () => existsSync(mark),
     checks: () => systemd.findUnits([`${healthCheckUnitPrefix}*`]),
     close: async () => {
       await Promise.all([commands.close(), successor.close(), systemd.close()]);
@@ -55,10 +58,10 @@ function suite(): void {
   });
 
   test('a command that an earlier musterd has started is killed', async () => {
-    const { successor, hang, checks } = fixture;
+    const { successor, hang, hasStarted } = fixture;
     const end = hang(30_000);
     await eventually(
-      async () => (await checks()).find(({ subState }) => subState === 'start') ?? null,
+      async () => hasStarted() || null,
       () => 'no running command',
       30_000,
     );
