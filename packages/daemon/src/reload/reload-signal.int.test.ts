@@ -40,7 +40,8 @@ test('in a terminal SIGHUP reloads, and closing the terminal ends the process', 
     cwd: directory,
     stdio: 'ignore',
   });
-  await until('it runs', () => existsSync(join(directory, 'pid')));
+  // The file is empty at first, and a pid of 0 would signal the whole test run.
+  await until('it runs', () => existsSync(join(directory, 'pid')) && read('pid') !== '');
   const pid = Number(read('pid'));
   process.kill(pid, 'SIGHUP');
   await until('it reloads', () => existsSync(join(directory, 'reloads')));
