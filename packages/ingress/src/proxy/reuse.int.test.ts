@@ -77,14 +77,28 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
   });
 
   test('a POST that an instance has read and then dropped always gets a 502', async () => {
-    for (const { server } of programs) {
-      server.on('request', (request: IncomingMessage) => {
-        if (request.url === '/hang') request.resume().on('end', () => request.socket.destroy());
-      });
-    }
     for (let i = 0; i < 100; i++) {
       await entry.ask(a, { agent });
-      expect(await entry.ask(`${a}hang`, { agent, method: 'POST' })).toBe(502);
+      expect(await entry.ask(`${a}crash`, { agent, method: 'POST' })).toBe(502);
+    }
+    expect(takeRequests().filter(({ method }) => method === 'POST')).toHaveLength(100);
+  });
+
+  // The upload pauses, because HAProxy 2 loses the 502 if it is writing the body at that moment.
+  test('a POST that an instance drops in the middle of its body gets a 502, and arrives once', async () => {
+    for (const { server } of programs) {
+      server.on('request', (request: IncomingMessage) => {
+        if (request.url === '/hang') request.once('data', () => request.socket.destroy());
+      });
+    }
+    const headers = { 'content-length': 2 };
+    for (let i = 0; i < 100; i++) {
+      await entry.ask(a, { agent });
+      const upload = entry.request(`${a}hang`, { agent, method: 'POST', headers });
+      upload.write('x');
+      const [response] = (await once(upload, 'response')) as [IncomingMessage];
+      upload.destroy();
+      expect(response.statusCode).toBe(502);
     }
     expect(takeRequests().filter(({ method }) => method === 'POST')).toHaveLength(100);
   });

@@ -236,12 +236,12 @@ export class IngressMachine {
     return response.statusCode === 200 ? body : (response.statusCode ?? 0);
   }
 
-  /** Starts a program that answers with its name, echoes on a WebSocket, drops `/crash` and ignores `/hang`. */
+  /** Starts a program that answers with its name, echoes on a WebSocket, reads and drops `/crash`, and ignores `/hang`. */
   async program(name: string, ip = '127.0.0.1'): Promise<Copy> {
     const requests: http.IncomingMessage[] = [];
     const server = http.createServer((request, response) => {
       requests.push(request);
-      if (request.url === '/crash') request.socket.destroy();
+      if (request.url === '/crash') request.resume().on('end', () => request.socket.destroy());
       else if (request.url !== '/hang') request.resume().on('end', () => response.end(name));
     });
     server.on('upgrade', (_, socket) => {
