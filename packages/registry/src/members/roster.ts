@@ -144,9 +144,9 @@ export class RosterStore {
     throw new ConflictError('the list of servers is being changed by others, try again');
   }
 
-  /** Adds an entry to etcd's log that changes no key. */
-  async writeNothing(): Promise<void> {
-    await this.#store.txn({ success: [remove(`${this.#prefix}/roster/unused`)] });
+  /** Adds an entry of at least this size to etcd's log, which changes no key. */
+  async writePadding(bytes: number): Promise<void> {
+    await this.#store.txn({ success: [remove(`${this.#prefix}/roster/unused`.padEnd(bytes))] });
   }
 
   async writeHealth(health: ServerHealth, lease: string): Promise<void> {

@@ -7,6 +7,8 @@ import { findEtcdMember, planMemberChange, resetStaleServerReadiness } from './p
 import type { ObservedMember } from './plan-members.ts';
 import {
   blockedWriteTimeoutMs,
+  killStreamsTo,
+  paddingBytes,
   readStalledPeerStreams,
   untilNoWriteIsBlocked,
 } from './stalled-streams.ts';
@@ -53,7 +55,7 @@ export class EtcdMemberReconciler {
     if (!('peerUrl' in step)) return step.type === 'rest';
     if (step.type === 'remove' && seen.some(({ id, answers }) => id === step.id && !answers)) {
       const goingDown = await this.#goingDown(roster);
-      await this.#untilRemovalCannotBlock(seen, signal);
+      await this.#untilRemovalCannotBlock(step.peerUrl, seen, signal);
       // The wait may have taken half a minute, so check that the plan is still valid.
       const now = await store.read();
       if (signal.aborted || !isLeading() || now.modRevision !== roster.modRevision) return false;
@@ -74,6 +76,7 @@ export class EtcdMemberReconciler {
    * and this machine can see only those of its own member, so it first moves the leadership here.
    */
   async #untilRemovalCannotBlock(
+    peerUrl: string,
     seen: readonly ObservedMember[],
     signal: AbortSignal,
   ): Promise<void> {
@@ -94,8 +97,9 @@ export class EtcdMemberReconciler {
         );
       await clock.sleep(blockedWriteTimeoutMs, signal);
     }
-    const etcd = { read: readStalledPeerStreams, write: () => admin.roster.writeNothing() };
-    await untilNoWriteIsBlocked(etcd, clock, signal);
+    await killStreamsTo(peerUrl, signal);
+    const write = (): Promise<void> => admin.roster.writePadding(paddingBytes);
+    await untilNoWriteIsBlocked({ read: readStalledPeerStreams, write }, clock, signal);
   }
 
   async #goingDown({ servers, turn }: Roster): Promise<Server[]> {

@@ -1,5 +1,6 @@
 import type { Clock } from '@muster/core';
 import { ports, readFileIfPresent } from '@muster/host';
+import { runProgram } from '@muster/systemd';
 
 // etcd's leader keeps writing to a member that has lost its power, until the socket's buffer is
 // full. That write then blocks for 10 s. If the member is removed meanwhile, etcd waits for the
@@ -8,6 +9,9 @@ import { ports, readFileIfPresent } from '@muster/host';
 
 /** The time after which etcd has given up a blocked write to another member. */
 export const blockedWriteTimeoutMs = 11_000;
+
+/** More than fits into the socket's buffer of a stream with ordinary traffic. */
+export const paddingBytes = 256 * 1024;
 
 const pollMs = 100;
 /** The time that etcd needs at most to write its backlog of log entries to a connection. */
@@ -20,6 +24,12 @@ type StalledStreams = ReadonlyMap<string, number>;
 export async function readStalledPeerStreams(): Promise<StalledStreams> {
   const tables = ['tcp', 'tcp6'].map((name) => readFileIfPresent(`/proc/net/${name}`));
   return parseStalledPeerStreams((await Promise.all(tables)).join('\n'));
+}
+
+/** Kills this machine's streams to a member. Does nothing without `ss`, or if the kernel cannot. */
+export async function killStreamsTo(peerUrl: string, signal: AbortSignal): Promise<void> {
+  const filter = ['dst', new URL(peerUrl).hostname, 'sport', '=', `:${ports.peers}`];
+  await runProgram(['ss', '--kill', '--tcp', '--numeric', ...filter], { timeoutMs: 5000, signal });
 }
 
 /** @param table - in the format of /proc/net/tcp */
@@ -37,9 +47,9 @@ export function parseStalledPeerStreams(table: string): StalledStreams {
  * Waits at most 33 s until no write of etcd is blocked: each stalled stream has closed, or its send
  * queue still grows at its usual rate. Even an idle stream gets a heartbeat every 1.7 s.
  *
- * When one of the two streams to a member has closed, the next entry of etcd's log sends the whole
- * backlog over the other one. `write` adds such an entry, so that the backlog blocks now, and not
- * during the removal of the member.
+ * `write` adds a large entry to etcd's log, so that a nearly full stream blocks now, and not during
+ * the removal of the member. It is repeated when one of the two streams has closed, because the
+ * next entry sends the whole backlog over the other one.
  */
 export async function untilNoWriteIsBlocked(
   { read, write }: { read: () => Promise<StalledStreams>; write: () => Promise<void> },
