@@ -1,4 +1,5 @@
 // needs: haproxy
+import { execSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Agent } from 'node:http';
 import type { IncomingMessage, RequestOptions, ServerResponse } from 'node:http';
@@ -101,6 +102,24 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
       expect(response.statusCode).toBe(502);
     }
     expect(takeRequests().filter(({ method }) => method === 'POST')).toHaveLength(100);
+  });
+
+  test('a POST that is dropped unread arrives once, and from HAProxy 3.0 on always gets a 502', async () => {
+    const isOld = execSync(`${command} -v`, { encoding: 'utf8' }).includes('HAProxy version 2.');
+    for (const { server } of programs) {
+      server.on('request', ({ url, socket }: IncomingMessage) => {
+        if (url === '/hang') socket.destroy();
+      });
+    }
+    for (let i = 0; i < 20; i++) {
+      await entry.ask(a, { agent });
+      takeRequests();
+      const status = await entry.ask(`${a}hang`, { agent, method: 'POST' }).catch(() => 'closed');
+      const requests = takeRequests();
+      expect(requests).toHaveLength(1);
+      // A client may repeat its request after a close, which is safe only if the body was incomplete.
+      expect(isOld && !requests[0]?.complete ? [502, 'closed'] : [502]).toContain(status);
+    }
   });
 
   test('no request fails if a program closes each connection just when it is reused', async () => {
