@@ -98,7 +98,9 @@ export class EtcdMemberReconciler {
       await clock.sleep(blockedWriteTimeoutMs, signal);
     }
     await killStreamsTo(peerUrl, signal);
-    const write = (): Promise<void> => admin.roster.writePadding(paddingBytes);
+    // Padding would block the streams of another leader, which this machine cannot watch.
+    const leads = (await admin.maintenance.status(own.clientUrl)).leader === own.id;
+    const write = (): Promise<void> => admin.roster.writePadding(leads ? paddingBytes : 0);
     await untilNoWriteIsBlocked({ read: readStalledPeerStreams, write }, clock, signal);
   }
 
