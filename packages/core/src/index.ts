@@ -426,6 +426,7 @@ export { firewallPortsOf } from './options/public-ports.ts';
 export type { FirewallPorts } from './options/public-ports.ts';
 export { isPublicAddress, publicAddressWarning } from './model/firewall.ts';
 export type { FirewallSettings } from './model/firewall.ts';
+export { ufwCommands } from './model/ufw.ts';
 export { whyFirewallIsOpen } from './status/machine-problems.ts';
 export type { Preferences, SpreadPreference } from './options/preferences.ts';
 export {
