@@ -50,7 +50,7 @@ export interface Capacity {
  * - 19: `hasReuse` in routes, and `errorCheck` in `change/<name>`
  * - 20: `lastSuccess` in `timer/<unit>`, and `diskBytes` in `limits/<project>`
  */
-export const recordVersion = 20;
+export const recordVersion = 21;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so
