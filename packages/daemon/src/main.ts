@@ -13,7 +13,7 @@ import {
 } from '@muster/host';
 import type { Config, DaemonFlags, InstanceLock } from '@muster/host';
 import { removeNamesFromHostsFiles } from '@muster/provision';
-import { runSetupProcess } from '@muster/setup';
+import { runSetupProcess } from '@muster/membership';
 import { defaultUnitDirectory } from '@muster/systemd';
 import { createLog } from '@muster/telemetry';
 import type { RootLog } from '@muster/telemetry';

@@ -11,7 +11,7 @@ import {
 import type { MachineRecordUpdater } from '@muster/host';
 import { listDiskImages } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
-import { fallbackAddress, watchForAddressLoss } from '@muster/setup';
+import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
 import { watchClockSkew } from './presence/clock-watch.ts';
 import { watchDataDisks } from './presence/data-disk-watch.ts';
 import { hasLessFreeSpace, watchDiskWritable } from './presence/disk-watch.ts';

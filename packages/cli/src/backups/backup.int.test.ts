@@ -5,7 +5,7 @@ import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { BackupStreamFactory } from '@muster/api';
-import { checkBackup } from '@muster/backup';
+import { checkBackup } from '@muster/cluster-backup';
 import { fakeSnapshot, newKey, writeBackup } from '../../../backup/src/testing/write-backup.ts';
 import type { TestBackup } from '../../../backup/src/testing/write-backup.ts';
 import { gate, bundleOf } from '../../../files/src/testing/test-store.ts';

@@ -1,5 +1,5 @@
 import { mkdir } from 'node:fs/promises';
-import { createBackupEncryption } from '@muster/backup';
+import { createBackupEncryption } from '@muster/cluster-backup';
 import { formatBytes, messageOf } from '@muster/core';
 import type { Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { checkBackup, restoreBundles, unpackBackup } from '@muster/backup';
+import { checkBackup, restoreBundles, unpackBackup } from '@muster/cluster-backup';
 import { FilesUnavailableError } from '@muster/core/files';
 import type { BackupHealth, RestoreHoldState } from '@muster/core/recovery';
 import { openEtcdAdmin } from '@muster/registry';

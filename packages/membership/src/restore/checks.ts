@@ -1,6 +1,6 @@
 import { lstat, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { UnpackedBackup } from '@muster/backup';
+import type { UnpackedBackup } from '@muster/cluster-backup';
 import { decodeLeniently, InvalidInputError, manualPage } from '@muster/core';
 import {
   errorCode,

@@ -1,8 +1,8 @@
 import { readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isJsonObject } from '@muster/core';
-import { restoreBundles } from '@muster/backup';
-import type { UnpackedBackup } from '@muster/backup';
+import { restoreBundles } from '@muster/cluster-backup';
+import type { UnpackedBackup } from '@muster/cluster-backup';
 import { openBundleStore } from '@muster/files';
 import { pendingRestorePath, StateFile, syncDirectory } from '@muster/host';
 import { bundleStoreDirectory } from '@muster/provision';

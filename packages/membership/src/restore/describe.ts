@@ -1,4 +1,4 @@
-import type { UnpackedBackup } from '@muster/backup';
+import type { UnpackedBackup } from '@muster/cluster-backup';
 import { formatBytes, isMachineRole, pluralize } from '@muster/core';
 import { describeRevocations } from '@muster/core/recovery';
 import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery';

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { unpackBackup } from '@muster/backup';
+import { unpackBackup } from '@muster/cluster-backup';
 import type { Authorities, Identity } from '@muster/core';
 import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';

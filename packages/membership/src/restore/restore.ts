@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { unpackBackup } from '@muster/backup';
+import { unpackBackup } from '@muster/cluster-backup';
 import type { MachineInBackup, RecoverRequest, RestoreRequest } from '@muster/core/recovery';
 import { readMembership, systemctl } from '@muster/host';
 import { listStoredBundles } from '@muster/provision';

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import type { UnpackedBackup } from '@muster/backup';
+import type { UnpackedBackup } from '@muster/cluster-backup';
 import type { Identity } from '@muster/core';
 import type { MachineInBackup, Restore } from '@muster/core/recovery';
 import { EtcdIdentityFile, writeMembership } from '@muster/host';

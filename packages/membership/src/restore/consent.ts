@@ -1,4 +1,4 @@
-import type { UnpackedBackup } from '@muster/backup';
+import type { UnpackedBackup } from '@muster/cluster-backup';
 import type { MachineInBackup, RestoredRevocations } from '@muster/core/recovery';
 import { listStoredBundles } from '@muster/provision';
 import { LocalEtcd } from '@muster/servers';
