@@ -12,7 +12,7 @@ import { createCodeCache, openCodeCache, uncachedMark } from './code-cache.mjs';
 
 /** This code serves commands that take seconds, so its cache would only enlarge the packages. */
 const slowCode =
-  /cli\/src\/(?:backups|compose|data-\w+|file-changes|servers|setup|sync|web)\/|\/tar\//;
+  /(?:cli|project-files)\/src\/(?:backups|compose|data-\w+|file-changes|servers|setup|sync|web)\/|\/tar\//;
 
 /** Like esbuild's `build` with one entry point, an `outfile` and an external source map. */
 export async function buildSplit({ outfile, banner, entryPoints, plugins, ...options }) {
@@ -167,7 +167,8 @@ const onlyUsedOfIndex = {
   name: 'only-used-of-index',
   setup(bundle) {
     const packages = path.resolve(import.meta.dirname, '../../packages');
-    const filter = /^@muster\/(core|core\/files|core\/recovery|protocol|trust|client)$/;
+    const filter =
+      /^@muster\/(core|core\/files|core\/recovery|project-files|protocol|trust|client)$/;
     const indexOf = (name) =>
       name.startsWith('@muster/core/')
         ? path.join(packages, `core/src/${path.basename(name)}-index.ts`)

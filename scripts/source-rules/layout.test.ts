@@ -22,7 +22,8 @@ const order: Readonly<Record<string, string>> = {
   servers: 'dev-etcd members health maintenance backups notices',
   membership: 'setup address join restore',
   daemon: 'service-manager presence reload',
-  cli: 'args directory output connection help progress files environments compose file-changes units runs data-move data-restore projects sync updates servers setup backups lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
+  'project-files': 'disk directory environments compose',
+  cli: 'args output connection help progress files environments compose file-changes units runs data-move data-restore projects sync updates servers setup backups lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
   web: 'model live parts views',
 };
 

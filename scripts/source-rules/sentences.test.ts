@@ -9,10 +9,10 @@ const fallback: Exceptions = {
 
 /** The text is not one of muster's sentences, and no code comes with it. */
 const otherTexts: Exceptions = {
-  'cli/args/file-problem.ts': [1, "Node's errors"],
+  'project-files/disk/file-problem.ts': [1, "Node's errors"],
   'cli/commands/units/status.ts': [1, "systemctl's output"],
   'cli/connection/ssh-stream.ts': [4, 'the error output of ssh and of the command that it runs'],
-  'cli/directory/read-text.ts': [1, 'a pointer file of Git LFS'],
+  'project-files/directory/read-text.ts': [1, 'a pointer file of Git LFS'],
   'cli/sync/git.ts': [1, "git's errors"],
   'ingress/haproxy/commands.ts': [1, "HAProxy's answer to `show acl`"],
   'ingress/haproxy/config-file.ts': [

@@ -1,3 +1,4 @@
+import { describeFsError } from '@muster/project-files';
 import { Command, CommanderError } from 'commander';
 import { ApiError, BadEndpointError, UnreachableError } from '@muster/client';
 import {
@@ -8,7 +9,6 @@ import {
   CommandFailedError,
   UsageError,
 } from './args/errors.ts';
-import { describeFsError } from './args/file-problem.ts';
 import { normalizeArguments } from './args/normalize-arguments.ts';
 import { programNameOf } from './args/program-name.ts';
 import type { ProgramName } from './args/program-name.ts';

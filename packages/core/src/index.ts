@@ -1,4 +1,5 @@
 // Clock, log, errors, timeouts and the reconcile loop.
+export { CommandFailedError, UsageError } from './runtime/command-errors.ts';
 export { backoffMs } from './runtime/backoff.ts';
 export type {
   CallMetricsObserver,

@@ -12,7 +12,7 @@ import { until } from '../../registry/src/testing/fixture.ts';
 import { loadConfig } from '../../host/src/config/config.ts';
 import { detectMachineInfo } from '../../host/src/machine/facts.ts';
 import { createClock } from '../../host/src/runtime/clock.ts';
-import { trustConfiguredEtcd } from '../../setup/src/setup/accept-store.ts';
+import { trustConfiguredEtcd } from '../../membership/src/setup/accept-store.ts';
 import { createLog } from '../../telemetry/src/log.ts';
 import { TestDaemon } from './testing/test-daemon.ts';
 

@@ -1,14 +1,7 @@
+import { CommandFailedError } from '@muster/core';
 import type { ProgramName } from './program-name.ts';
 
-/** The command line is wrong. The program ends with status 2. */
-export class UsageError extends Error {
-  override readonly name = 'UsageError';
-}
-
-/** A request failed, or failed for some of the units. The program ends with status 1. */
-export class CommandFailedError extends Error {
-  override readonly name = 'CommandFailedError';
-}
+export { CommandFailedError, UsageError } from '@muster/core';
 
 /** There was nothing to do, which is not a failure. The program ends with status 0. */
 export class NothingToDoError extends Error {

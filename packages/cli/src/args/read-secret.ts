@@ -1,8 +1,8 @@
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { maxCredentialBytes } from '@muster/core';
+import { describeFsError } from '@muster/project-files';
 import { InterruptedError, UsageError } from './errors.ts';
-import { describeFsError } from './file-problem.ts';
 
 /** Input that arrives this soon after Enter is treated as a part of a multi-line paste. */
 const pasteMs = 100;

@@ -6,8 +6,12 @@ import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
 import type { BackupStreamFactory } from '@muster/api';
 import { checkBackup } from '@muster/cluster-backup';
-import { fakeSnapshot, newKey, writeBackup } from '../../../backup/src/testing/write-backup.ts';
-import type { TestBackup } from '../../../backup/src/testing/write-backup.ts';
+import {
+  fakeSnapshot,
+  newKey,
+  writeBackup,
+} from '../../../cluster-backup/src/testing/write-backup.ts';
+import type { TestBackup } from '../../../cluster-backup/src/testing/write-backup.ts';
 import { gate, bundleOf } from '../../../files/src/testing/test-store.ts';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 

@@ -1,3 +1,4 @@
+import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { ApiError, nullOnErrorCode, streamEventsWithRetry } from '@muster/client';
@@ -11,7 +12,6 @@ import { collectRepeatedOption, parseCount, parseSeconds } from '../args/option-
 import { isUnavailableError } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { findMachine } from '../connection/find-machine.ts';
-import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
 import { outputOption } from '../output/print-data.ts';
 import { paintCell } from '../output/table.ts';
 import type { TableCell } from '../output/table.ts';

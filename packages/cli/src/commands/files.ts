@@ -1,9 +1,9 @@
+import { compareByCodeUnit } from '@muster/project-files';
 import type { Command } from 'commander';
 import { escapeControls, shortList } from '@muster/core';
 import type { BundlesBody } from '@muster/protocol';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
-import { compareByCodeUnit } from '../directory/file-names.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { formatByteSize } from '../output/plain-text.ts';

@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import { useCliCluster } from '../testing/cli-cluster.ts';
-import { writeFiles } from '../testing/write-files.ts';
+import { writeFiles } from '@muster/project-files/testing';
 
 jest.setTimeout(120_000);
 

@@ -1,18 +1,19 @@
 import { cpSync, existsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { escapeControls, serializeUnitFile } from '@muster/core';
+import {
+  composeTargetName,
+  findLosses,
+  formatProblem,
+  musterYamlFileName,
+} from '@muster/project-files';
+import type { ComposeDirectory, SelectedDeployment, Translation } from '@muster/project-files';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
-import { musterYamlFileName } from '../directory/file-names.ts';
-import { formatProblem } from '../directory/problems.ts';
-import type { SelectedDeployment } from '../environments/select-environment.ts';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import type { FileSourceLocator } from '../files/listing.ts';
 import { confirm } from '../output/confirm.ts';
 import { buildImages } from './build-images.ts';
-import type { ComposeDirectory } from './read-compose.ts';
-import { composeTargetName, findLosses } from './translate-project.ts';
-import type { Translation } from './translate-project.ts';
 
 interface PrepareOptions {
   readonly force?: boolean;

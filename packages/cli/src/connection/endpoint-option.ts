@@ -2,10 +2,9 @@ import { accessSync, constants, existsSync } from 'node:fs';
 import path from 'node:path';
 import type { ClientTls } from '@muster/client';
 import { decodeLeniently, succeeds } from '@muster/core';
+import { describeFsError, readFileWithLimit } from '@muster/project-files';
 import { UsageError } from '../args/errors.ts';
-import { describeFsError } from '../args/file-problem.ts';
 import type { ProgramName } from '../args/program-name.ts';
-import { readFileWithLimit } from '../args/read-file.ts';
 import type { CommandContext, Invocation } from './context.ts';
 import type { SshDestination } from './ssh-arguments.ts';
 

@@ -4,6 +4,7 @@ import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClientOptions, ConnectionTarget } from '@muster/client';
 import { succeeds, tryOrNull } from '@muster/core';
+import { describeFsError, readFileWithLimit } from '@muster/project-files';
 import type { IssuedCertificates } from '@muster/protocol';
 import {
   certificateExpiryOf,
@@ -13,8 +14,6 @@ import {
   serverName,
 } from '@muster/trust';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
-import { describeFsError } from '../args/file-problem.ts';
-import { readFileWithLimit } from '../args/read-file.ts';
 import type { Terminal } from '../output/terminal.ts';
 import type { CommandContext } from './context.ts';
 import { parseSshDestination } from './ssh-arguments.ts';

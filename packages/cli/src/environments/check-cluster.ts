@@ -1,8 +1,7 @@
 import { nullOnErrorCode } from '@muster/client';
 import { parseRequirements } from '@muster/core';
+import type { DirectoryUnit, Environment } from '@muster/project-files';
 import { CommandFailedError } from '../args/errors.ts';
-import type { DirectoryUnit } from '../directory/read-directory.ts';
-import type { Environment } from './environment.ts';
 
 interface ClusterLists {
   limits(): Promise<{ readonly limits: readonly { readonly project: string }[] }>;

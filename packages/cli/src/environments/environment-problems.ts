@@ -1,14 +1,26 @@
 import { isAbsolute, relative } from 'node:path';
 import { checkUnitName, groupBy, reservedNameProblem, serializeUnitFile } from '@muster/core';
 import { bundlesNamedIn } from '@muster/core/files';
-import type { OptionWithLocation } from '../directory/merge-options.ts';
-import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
-import type { DirectoryUnit } from '../directory/read-directory.ts';
+import type {
+  DirectoryProblem,
+  DirectoryUnit,
+  Environment,
+  FileLocation,
+  OptionWithLocation,
+} from '@muster/project-files';
+import {
+  effectiveOptions,
+  expandUnitSpecifiers,
+  fixedPortsOf,
+  hostPathsOf,
+  isNamedAfterPath,
+  optionKey,
+  unitListOption,
+} from '@muster/project-files';
 import { isInLibrary } from '../files/content-checks.ts';
 import type { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { displayPath } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
-import type { Environment } from './environment.ts';
 import {
   describeMention,
   findProductionMentions,
@@ -16,14 +28,6 @@ import {
   isSharedPath,
   otherPathRemedy,
 } from './production-mentions.ts';
-import { isNamedAfterPath } from './read-production.ts';
-import { optionKey, unitListOption } from './rename-option.ts';
-import {
-  effectiveOptions,
-  expandUnitSpecifiers,
-  fixedPortsOf,
-  hostPathsOf,
-} from './unit-resources.ts';
 
 type Ports = Parameters<typeof findProductionMentions>[2];
 type Finding = readonly [place: FileLocation, message: string];

@@ -1,16 +1,14 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { formatProblem } from '../directory/problems.ts';
-import { readUnitDirectories } from '../directory/read-directory.ts';
+import { formatProblem, readUnitDirectories, selectDeployment } from '@muster/project-files';
+import type { EnvironmentOptions } from '@muster/project-files';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { writeFiles } from '../testing/write-files.ts';
-import type { Files } from '../testing/write-files.ts';
+import { writeFiles } from '@muster/project-files/testing';
+import type { Files } from '@muster/project-files/testing';
 import { assertProtectedLikeProduction } from './check-cluster.ts';
-import type { EnvironmentOptions } from './environment.ts';
 import { findEnvironmentProblems } from './environment-problems.ts';
-import { selectDeployment } from './select-environment.ts';
 
 let root: string;
 beforeEach(() => {

@@ -1,6 +1,6 @@
 import { withDefaultSuffix, templateOrName } from '@muster/core';
-import type { Environment } from './environment.ts';
-import { qualifiedName, renameManagedPaths } from './rename-option.ts';
+import type { Environment } from '@muster/project-files';
+import { qualifiedName, renameManagedPaths } from '@muster/project-files';
 
 /** A place in a text that leads to production. */
 interface Mention {

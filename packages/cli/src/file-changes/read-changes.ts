@@ -5,7 +5,7 @@ import type { ApiClient } from '@muster/client';
 import { selectedFiles, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { inflate, gzipFileStream } from '@muster/files';
-import { notIgnoredByGit } from '../directory/read-commit.ts';
+import { notIgnoredByGit } from '@muster/project-files';
 import { mayHoldSecret } from '../files/content-checks.ts';
 import type { LocalBundles } from '../files/local-bundle.ts';
 import { maxListedFiles } from './change-lines.ts';

@@ -22,7 +22,7 @@ import { commitSourceLocator } from '../sync/commit-listing.ts';
 import { Git } from '../sync/git.ts';
 import { fetchCommit, resolveRemoteHead } from '../sync/source.ts';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
-import { writeFiles } from '../testing/write-files.ts';
+import { writeFiles } from '@muster/project-files/testing';
 import { listTarArchive } from './archive-listing.ts';
 import type { FileSourceLocator } from './listing.ts';
 import { FileSourceError } from './local-bundle.ts';

@@ -10,7 +10,7 @@ import type { AssetMerge } from '../../../api/src/files/merge-assets.ts';
 import { setLimits } from '../../../api/src/limits/write-limits.ts';
 import { applyProject } from '../../../api/src/projects/apply-project.ts';
 import { m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
-import { writeFiles } from '../testing/write-files.ts';
+import { writeFiles } from '@muster/project-files/testing';
 
 // This cluster has no leader, so the tests complete the revisions. files/cluster.lab.test.ts has real ones.
 

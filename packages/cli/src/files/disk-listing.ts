@@ -11,9 +11,12 @@ import {
 } from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { describeFsError } from '../args/file-problem.ts';
-import { readFileWithLimit } from '../args/read-file.ts';
-import { findRepositoryRoot, isUnderRoot } from '../directory/disk-tree.ts';
+import {
+  describeFsError,
+  findRepositoryRoot,
+  isUnderRoot,
+  readFileWithLimit,
+} from '@muster/project-files';
 import { looksExecutable } from './content-checks.ts';
 import {
   emptySourceEntry,

@@ -17,8 +17,7 @@ import {
   bundleLineFor,
 } from '@muster/core/files';
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
-import type { OptionWithLocation } from '../directory/merge-options.ts';
-import type { FileLocation } from '../directory/problems.ts';
+import type { FileLocation, OptionWithLocation } from '@muster/project-files';
 import { findForeignPrograms } from './foreign-programs.ts';
 import { displayPath, MissingSourceError, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';

@@ -1,11 +1,13 @@
 import { optionsWithLineNumbers, serializeUnitFile, UnitFileSyntaxError } from '@muster/core';
 import { isBundleOption, readFileSources } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
-import { mergeDropInOptions } from '../directory/merge-options.ts';
-import type { OptionWithLocation } from '../directory/merge-options.ts';
-import { DirectoryError, formatProblem } from '../directory/problems.ts';
-import type { DirectoryProblem, FileLocation } from '../directory/problems.ts';
-import type { DirectoryUnit } from '../directory/read-directory.ts';
+import { DirectoryError, formatProblem, mergeDropInOptions } from '@muster/project-files';
+import type {
+  DirectoryProblem,
+  DirectoryUnit,
+  FileLocation,
+  OptionWithLocation,
+} from '@muster/project-files';
 import type { FileSourceResolver } from './file-source-resolver.ts';
 import type { LocalBundle, LocalBundles } from './local-bundle.ts';
 import type { FileSourceOptions } from './source-reader.ts';

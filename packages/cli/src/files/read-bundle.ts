@@ -3,7 +3,7 @@ import { posix } from 'node:path';
 import { formatBytes, InvalidInputError } from '@muster/core';
 import { makeManifest, symlinkLeavesBundle, bundleLimits } from '@muster/core/files';
 import type { Manifest, ManifestEntry } from '@muster/core/files';
-import { describeFsError } from '../args/file-problem.ts';
+import { describeFsError } from '@muster/project-files';
 import {
   hasEmbeddedPrivateKey,
   hasWindowsShebang,

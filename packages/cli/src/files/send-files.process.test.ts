@@ -7,8 +7,8 @@ import { bundlesNamedIn } from '@muster/core/files';
 import { ApiProxy } from '../testing/api-proxy.ts';
 import { m1, simple, useCliCluster } from '../testing/cli-cluster.ts';
 import { readSource } from '../testing/read-source.ts';
-import { writeFiles } from '../testing/write-files.ts';
-import type { Files } from '../testing/write-files.ts';
+import { writeFiles } from '@muster/project-files/testing';
+import type { Files } from '@muster/project-files/testing';
 
 const current = useCliCluster();
 let proxy: ApiProxy;

@@ -3,7 +3,7 @@ import { accessSync, constants, openSync, readSync, unlinkSync, writeSync } from
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { succeeds } from '@muster/core';
-import { describeFsError } from '../args/file-problem.ts';
+import { describeFsError } from '@muster/project-files';
 import { readChunkBytes } from './listing.ts';
 import { FileSourceError } from './local-bundle.ts';
 

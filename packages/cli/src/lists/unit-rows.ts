@@ -1,7 +1,7 @@
 import { processActivityOf, healthCheckNote, isDown, isServing } from '@muster/core';
 import { keptCopyNote } from '@muster/core/recovery';
+import { compareByCodeUnit } from '@muster/project-files';
 import type { UnitStatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
-import { compareByCodeUnit } from '../directory/file-names.ts';
 import type { TableCell } from '../output/table.ts';
 import { filterByUnit } from '../units/select-units.ts';
 import type { Columns, ListOptions } from './list.ts';

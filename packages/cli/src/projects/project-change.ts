@@ -1,19 +1,20 @@
 import { maxProjectUnits, templateOf } from '@muster/core';
+import {
+  DirectoryError,
+  diskFileReader,
+  findComposeLayers,
+  locationOfMergedLine,
+  markDirtyIfSourcesChanged,
+  readCheckedOutCommit,
+  readUnitDirectories,
+  selectDeployment,
+} from '@muster/project-files';
+import type { DirectoryUnit, FileSystemReader, SelectedDeployment } from '@muster/project-files';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
-import { findComposeLayers } from '../compose/find-layers.ts';
 import type { CommandContext } from '../connection/context.ts';
-import { diskFileReader } from '../directory/disk-tree.ts';
-import type { FileSystemReader } from '../directory/file-tree.ts';
-import { locationOfMergedLine } from '../directory/merge-options.ts';
-import { DirectoryError } from '../directory/problems.ts';
-import { markDirtyIfSourcesChanged, readCheckedOutCommit } from '../directory/read-commit.ts';
-import { readUnitDirectories } from '../directory/read-directory.ts';
-import type { DirectoryUnit } from '../directory/read-directory.ts';
 import { assertProtectedLikeProduction } from '../environments/check-cluster.ts';
 import { findEnvironmentProblems } from '../environments/environment-problems.ts';
-import { selectDeployment } from '../environments/select-environment.ts';
-import type { SelectedDeployment } from '../environments/select-environment.ts';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import type { FileSourceOptions } from '../files/source-reader.ts';
 import { findLineOfMessage } from '../units/verify-unit.ts';
@@ -66,7 +67,7 @@ export async function readDeployment(
     return { ...selectDeployment(directory, options, paths, tree), ...source };
   }
   // Other projects start faster without the YAML library.
-  const { readComposeDirectory } = await import('../compose/read-compose.ts');
+  const { readComposeDirectory } = await import('@muster/project-files/read-compose');
   const { prepareComposeDeployment } = await import('../compose/prepare-deployment.ts');
   const buildMode = source.origin === undefined ? 'build' : 'refuse';
   const { environment } = context;

@@ -1,9 +1,9 @@
+import type { EnvironmentOptions } from '@muster/project-files';
 import type { Command } from 'commander';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { parseCount, parseProjectName } from '../args/option-values.ts';
-import { withEnvironmentOptions } from '../environments/environment.ts';
-import type { EnvironmentOptions } from '../environments/environment.ts';
+import { withEnvironmentOptions } from '../environments/environment-options.ts';
 import { yesOption } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { textFormatOption } from '../output/print-data.ts';

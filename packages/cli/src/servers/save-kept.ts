@@ -10,9 +10,9 @@ import {
   tryOrNull,
   tryParseUnitFile,
 } from '@muster/core';
+import { describeFsError } from '@muster/project-files';
 import type { RestoreStatusBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
-import { describeFsError } from '../args/file-problem.ts';
 import { machineDisplayName } from './accept-lines.ts';
 
 export interface SavedUnitFile {

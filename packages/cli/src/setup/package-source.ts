@@ -12,8 +12,8 @@ import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { Header } from 'tar/header';
 import { version, getOrCreate } from '@muster/core';
+import { describeFsError } from '@muster/project-files';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
-import { describeFsError } from '../args/file-problem.ts';
 import type { Host } from './ssh-host.ts';
 
 /** Provides the files from which a host installs muster. */

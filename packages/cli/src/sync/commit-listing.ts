@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { describeFsError } from '../args/file-problem.ts';
+import { describeFsError } from '@muster/project-files';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from '../files/listing.ts';
 import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from '../files/listing.ts';
 import { MissingSourceError, FileSourceError } from '../files/local-bundle.ts';

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { formatBytes, getOrCreate } from '@muster/core';
-import type { DirectoryEntry, FileSystemReader, LinkTarget } from '../directory/file-tree.ts';
+import type { DirectoryEntry, FileSystemReader, LinkTarget } from '@muster/project-files';
 import type { Git } from './git.ts';
 
 export interface GitTreeEntry {

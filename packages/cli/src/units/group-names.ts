@@ -1,9 +1,9 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeGlob, parseUnitName, templateOf } from '@muster/core';
+import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import type { UnitBody } from '@muster/protocol';
 import { expandBraces } from '../args/expand-braces.ts';
-import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
 import { fetchUnitsForArguments } from './select-units.ts';
 
 /** An argument of a verb that accepts units, templates and projects. */

@@ -14,10 +14,12 @@ import {
   withCanonicalSpelling,
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
+import {
+  describeFsError,
+  quadletPlaceholderOptions,
+  readFileWithLimit,
+} from '@muster/project-files';
 import { UsageError } from '../args/errors.ts';
-import { describeFsError } from '../args/file-problem.ts';
-import { readFileWithLimit } from '../args/read-file.ts';
-import { quadletPlaceholderOptions } from '../directory/quadlet-files.ts';
 
 /**
  * Returns the text of a unit file. The files that a Quadlet file names are appended, so that its

@@ -1,9 +1,9 @@
 import { nullIfUnsupported } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { compileGlob, groupBy, quadletUnitName } from '@muster/core';
+import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import type { UnitBody } from '@muster/protocol';
 import { expandBraces } from '../args/expand-braces.ts';
-import { isUnitGlob, unitNameOf } from '../directory/file-names.ts';
 
 interface UnitSelection<T> {
   /** Each unit once, in the order of the arguments. The matches of a pattern are sorted by name. */

@@ -9,14 +9,16 @@ import {
   tryParseUnitFile,
 } from '@muster/core';
 import { bundlesNamedIn } from '@muster/core/files';
+import {
+  formatProblem,
+  isUnitGlob,
+  locationOfMergedLine,
+  readFileWithLimit,
+} from '@muster/project-files';
 import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
 import { alreadyReportedError, CommandFailedError, UsageError } from '../args/errors.ts';
 import type { ProgramName } from '../args/program-name.ts';
-import { readFileWithLimit } from '../args/read-file.ts';
 import type { CommandContext } from '../connection/context.ts';
-import { isUnitGlob } from '../directory/file-names.ts';
-import { locationOfMergedLine } from '../directory/merge-options.ts';
-import { formatProblem } from '../directory/problems.ts';
 import {
   XFilesDigestWriter,
   importBundleUploader,

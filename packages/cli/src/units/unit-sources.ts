@@ -8,16 +8,19 @@ import {
   templateOf,
   unsupportedQuadletReason,
 } from '@muster/core';
+import {
+  describeFsError,
+  diskFileReader,
+  hasUnitType,
+  inspectUnitDirectories,
+  isVolumeOrNetwork,
+  subdirectoryHint,
+  unitFileNameOf,
+  unitNameOf,
+} from '@muster/project-files';
+import type { DirectoryProblem, DirectoryUnit } from '@muster/project-files';
 import { UsageError } from '../args/errors.ts';
 import { expandBraces } from '../args/expand-braces.ts';
-import { describeFsError } from '../args/file-problem.ts';
-import { diskFileReader } from '../directory/disk-tree.ts';
-import { hasUnitType, unitFileNameOf, unitNameOf } from '../directory/file-names.ts';
-import type { DirectoryProblem } from '../directory/problems.ts';
-import { isVolumeOrNetwork } from '../directory/quadlet-files.ts';
-import { inspectUnitDirectories } from '../directory/read-directory.ts';
-import type { DirectoryUnit } from '../directory/read-directory.ts';
-import { subdirectoryHint } from '../directory/subdirectory-hint.ts';
 
 /** A unit that the command line names, and where its content comes from. */
 export interface UnitArgumentSource {

@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import type { RestoreRequest } from '@muster/core/recovery';
 import { pendingRestorePath, tlsPaths } from '@muster/host';
 import { createAuthorities } from '@muster/trust';
-import { newKey, writeBackup } from '../../../backup/src/testing/write-backup.ts';
+import { newKey, writeBackup } from '../../../cluster-backup/src/testing/write-backup.ts';
 import { bundleScript } from '../../../host/src/testing/test-process.ts';
 import type { Setup } from '../setup/setup.ts';
 import { readAgeKeyFile } from './checks.ts';

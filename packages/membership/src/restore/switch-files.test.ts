@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { unpackBackup } from '@muster/cluster-backup';
-import { writeBackup } from '../../../backup/src/testing/write-backup.ts';
+import { writeBackup } from '../../../cluster-backup/src/testing/write-backup.ts';
 import { bundleOf } from '../../../files/src/testing/test-store.ts';
 import { loadConfig } from '../../../host/src/config/config.ts';
 import {

@@ -1,4 +1,5 @@
 import { constants } from 'node:os';
+import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { nullOnStatus } from '@muster/client';
 import type { ApiClient } from '@muster/client';
@@ -8,7 +9,6 @@ import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machinesWithName, matchesMachine } from '../../connection/find-machine.ts';
 import { parsePort, sshCommandArguments } from '../../connection/ssh-arguments.ts';
 import type { SshOptions } from '../../connection/ssh-arguments.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { shortId } from '../../output/machine-label.ts';
 
 interface Options {

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { stackNames } from '../../projects/stack-templates.ts';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
-import { writeFiles } from '../../testing/write-files.ts';
+import { writeFiles } from '@muster/project-files/testing';
 
 const cli = useCliCluster();
 const run = (line: string): Promise<Ended> =>

@@ -1,12 +1,12 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, dirname } from 'node:path';
+import { describeFsError } from '@muster/project-files';
 import { Argument } from 'commander';
 import type { Command } from 'commander';
 import { manualPage, reservedNameProblem, succeeds } from '@muster/core';
 import { routeHostProblem } from '@muster/core/routes';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
-import { describeFsError } from '../../args/file-problem.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { fillStackTemplate, stackNames } from '../../projects/stack-templates.ts';

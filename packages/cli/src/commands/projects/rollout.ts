@@ -1,3 +1,4 @@
+import { unitNameOf } from '@muster/project-files';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { nullOnErrorCode } from '@muster/client';
@@ -6,7 +7,6 @@ import { CommandFailedError, exitStatus, ExitStatusError, UsageError } from '../
 import { parseProjectName } from '../../args/option-values.ts';
 import { assertFreshResponse } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { machineLabeler } from '../../output/machine-label.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';

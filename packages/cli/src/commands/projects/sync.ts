@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
 import { collectRepeatedOption, parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { withEnvironmentOptions } from '../../environments/environment.ts';
+import { withEnvironmentOptions } from '../../environments/environment-options.ts';
 import { withPlanOptions } from '../../projects/project-options.ts';
 import type { SyncOptions } from '../../sync/sync-project.ts';
 

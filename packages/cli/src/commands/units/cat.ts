@@ -1,7 +1,7 @@
+import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { CommandFailedError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 

@@ -1,3 +1,4 @@
+import { unitNameOf } from '@muster/project-files';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { backupSecretOf, backupUnitsOf, escapeControls } from '@muster/core';
@@ -7,7 +8,6 @@ import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { restoreData } from '../../data-restore/restore-data.ts';
 import { listSnapshots } from '../../data-restore/snapshots.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { dataBackupText } from '../../output/backup-lines.ts';
 import type { DataBackup } from '../../output/backup-lines.ts';
 import { yesOption } from '../../output/confirm.ts';

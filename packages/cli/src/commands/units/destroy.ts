@@ -1,8 +1,8 @@
+import { isUnitGlob } from '@muster/project-files';
 import type { Command } from 'commander';
 import { alreadyReportedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { isUnitGlob } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { shortNameList } from '../../output/fold-names.ts';

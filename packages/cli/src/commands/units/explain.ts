@@ -1,3 +1,4 @@
+import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
@@ -5,7 +6,6 @@ import type { PlacementExplainBody } from '@muster/protocol';
 import { CommandFailedError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
 import { explanationLines } from '../../output/explanation-lines.ts';
 import { machineLabeler } from '../../output/machine-label.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';

@@ -1,3 +1,4 @@
+import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { ApiError, UnreachableError } from '@muster/client';
@@ -13,7 +14,6 @@ import type { CommandContext } from '../../connection/context.ts';
 import { findMachineWithoutEtcd, machineArgHelp } from '../../connection/find-machine.ts';
 import { followJournal } from '../../connection/follow-journal.ts';
 import { hostNameRefresher } from '../../connection/host-names.ts';
-import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
 import {
   formatJournalEntry,
   mergedJournalFormats,

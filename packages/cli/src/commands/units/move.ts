@@ -1,3 +1,4 @@
+import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
@@ -6,7 +7,6 @@ import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
 import { moveWithData } from '../../data-move/move-with-data.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';

@@ -1,10 +1,10 @@
+import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { ApiError, UnreachableError } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import { ExitStatusError, CommandFailedError, UsageError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { startAndAttachRun } from '../../runs/attach-run.ts';
 import { localTerminalInfo } from '../../runs/local-streams.ts';
 import { exitOfRunResult } from '../../runs/run-exit.ts';

@@ -1,10 +1,10 @@
 import path from 'node:path';
+import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { parseUnitName } from '@muster/core';
 import { UsageError } from '../../args/errors.ts';
 import { parseCount } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import {

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
@@ -17,7 +18,6 @@ import { CommandFailedError } from '../../args/errors.ts';
 import { isUnavailableError } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { withMachineOption } from '../../connection/find-machine.ts';
-import { isUnitGlob, unitNameOf } from '../../directory/file-names.ts';
 import { fetchMachinesForList } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { printList, tableLines, withListOptions } from '../../lists/list.ts';

@@ -1,5 +1,5 @@
+import { unitNameOf } from '@muster/project-files';
 import { expandBraces } from '../../args/expand-braces.ts';
-import { unitNameOf } from '../../directory/file-names.ts';
 import { formatTable } from '../../output/table.ts';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';
 

@@ -1,5 +1,15 @@
 import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
+import {
+  diskFileReader,
+  findComposeLayers,
+  formatProblem,
+  hasUnitType,
+  locationOfMergedLine,
+  selectDeployment,
+  unitNameOf,
+} from '@muster/project-files';
+import type { DirectoryProblem, DirectoryUnit, EnvironmentOptions } from '@muster/project-files';
 import type { Command } from 'commander';
 import {
   groupBy,
@@ -13,18 +23,9 @@ import type { CompanionUnit } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
-import { findComposeLayers } from '../../compose/find-layers.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { diskFileReader } from '../../directory/disk-tree.ts';
-import { hasUnitType, unitNameOf } from '../../directory/file-names.ts';
-import { locationOfMergedLine } from '../../directory/merge-options.ts';
-import { formatProblem } from '../../directory/problems.ts';
-import type { DirectoryProblem } from '../../directory/problems.ts';
-import type { DirectoryUnit } from '../../directory/read-directory.ts';
-import { withEnvironmentOptions } from '../../environments/environment.ts';
-import type { EnvironmentOptions } from '../../environments/environment.ts';
+import { withEnvironmentOptions } from '../../environments/environment-options.ts';
 import { findEnvironmentProblems } from '../../environments/environment-problems.ts';
-import { selectDeployment } from '../../environments/select-environment.ts';
 import { XFilesDigestWriter } from '../../files/files-resolver.ts';
 import { textFormatOption } from '../../output/print-data.ts';
 import { checkQuadlets } from '../../units/check-quadlets.ts';
@@ -121,7 +122,7 @@ async function findComposeSources(
   const tree = diskFileReader(args);
   const layers = findComposeLayers(args, tree);
   if (layers === null) return null;
-  const { readComposeDirectory } = await import('../../compose/read-compose.ts');
+  const { readComposeDirectory } = await import('@muster/project-files/read-compose');
   const { composeSourceLocator } = await import('../../compose/prepare-deployment.ts');
   const read = readComposeDirectory(layers, { ...options, tree, environment, buildMode: 'check' });
   // Incomplete units would add misleading findings.

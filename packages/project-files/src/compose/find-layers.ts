@@ -1,6 +1,5 @@
 import { dirname, join } from 'node:path';
-import { tryOrNull } from '@muster/core';
-import { UsageError } from '../args/errors.ts';
+import { tryOrNull, UsageError } from '@muster/core';
 import { musterYamlFileName } from '../directory/file-names.ts';
 import type { FileSystemReader } from '../directory/file-tree.ts';
 import { listDirectoryLayer } from '../directory/list-layer.ts';

@@ -1,5 +1,5 @@
 import { maxCredentialBytes } from '@muster/core';
-import { describeFsError } from '../args/file-problem.ts';
+import { describeFsError } from '../disk/file-problem.ts';
 import { quoteWord } from './unit-builder.ts';
 import type { UnitBuilder } from './unit-builder.ts';
 import {

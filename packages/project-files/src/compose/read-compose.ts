@@ -1,6 +1,5 @@
 import { basename, resolve } from 'node:path';
-import { projectNamePattern } from '@muster/core';
-import { UsageError } from '../args/errors.ts';
+import { projectNamePattern, UsageError } from '@muster/core';
 import { parseProjectSettings } from '../directory/parse-settings.ts';
 import { compareLocations } from '../directory/problems.ts';
 import type { DirectoryProblem } from '../directory/problems.ts';

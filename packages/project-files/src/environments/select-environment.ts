@@ -1,4 +1,5 @@
 import {
+  CommandFailedError,
   compileGlob,
   environmentVariables,
   parseRequirements,
@@ -8,9 +9,9 @@ import {
   quadletUnitName,
   serializeUnitFile,
   templateOrName,
+  UsageError,
 } from '@muster/core';
 import { expandNameSpecifiers } from '@muster/core/files';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
 import { diskFileReader } from '../directory/disk-tree.ts';
 import { isUnitGlob } from '../directory/file-names.ts';
 import type { FileSystemReader } from '../directory/file-tree.ts';

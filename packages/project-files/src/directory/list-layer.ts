@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadletReason } from '@muster/core';
-import { describeFsError } from '../args/file-problem.ts';
-import { maxFileBytes } from '../args/read-file.ts';
+import { describeFsError } from '../disk/file-problem.ts';
+import { maxFileBytes } from '../disk/read-file.ts';
 import {
   compareByCodeUnit,
   guessIntendedUnitName,

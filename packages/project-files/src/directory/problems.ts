@@ -1,4 +1,4 @@
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/core';
 import { compareByCodeUnit } from './file-names.ts';
 
 /** A position in a file. */

@@ -1,7 +1,7 @@
 import { existsSync, opendirSync, readlinkSync, realpathSync, statSync } from 'node:fs';
 import type { Dirent, Stats } from 'node:fs';
 import path from 'node:path';
-import { readFileWithLimit } from '../args/read-file.ts';
+import { readFileWithLimit } from '../disk/read-file.ts';
 import { maxDirectoryEntries } from './file-tree.ts';
 import type { DirectoryEntry, FileSystemReader } from './file-tree.ts';
 

@@ -1,6 +1,6 @@
 import { decodeText, TextEncodingError } from '@muster/core';
-import { describeFsError } from '../args/file-problem.ts';
-import { maxFileBytes } from '../args/read-file.ts';
+import { describeFsError } from '../disk/file-problem.ts';
+import { maxFileBytes } from '../disk/read-file.ts';
 import type { FileSystemReader } from './file-tree.ts';
 import type { DirectoryProblem, ProblemCallback } from './problems.ts';
 

@@ -1,8 +1,3 @@
-import { InvalidArgumentError } from 'commander';
-import type { Command } from 'commander';
-import { collectRepeatedOption } from '../args/option-values.ts';
-import { environmentNamePattern, environmentNameRule } from '../directory/parse-settings.ts';
-
 export interface EnvironmentOptions {
   readonly project?: string;
   readonly env?: string;
@@ -30,28 +25,4 @@ export interface Production {
   readonly ports: ReadonlySet<number>;
   /** The paths on the machine, as `hostPathsOf` returns them. */
   readonly paths: ReadonlySet<string>;
-}
-
-export function withEnvironmentOptions(command: Command): Command {
-  return command
-    .option(
-      '--env <name>',
-      'the environment, such as staging, whose names get the prefix NAME- (default: from muster.yaml)',
-      parseEnvironmentName,
-    )
-    .option(
-      '--share <name>',
-      'let the environment use this name of production; can be repeated',
-      collectRepeatedOption,
-    )
-    .option(
-      '--profile <name>',
-      'also take the Compose services of this profile; can be repeated',
-      collectRepeatedOption,
-    );
-}
-
-function parseEnvironmentName(text: string): string {
-  if (environmentNamePattern.test(text)) return text;
-  throw new InvalidArgumentError(`It must have ${environmentNameRule}.`);
 }

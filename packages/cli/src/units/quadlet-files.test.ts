@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { parseUnitFile, serializeUnitFile } from '@muster/core';
-import { writeFiles } from '../testing/write-files.ts';
-import type { Files } from '../testing/write-files.ts';
-import { readUnitFile } from '../units/read-unit-file.ts';
-import { selectUnits } from '../units/select-units.ts';
-import { findUnitSources } from '../units/unit-sources.ts';
-import { readUnitDirectories } from './read-directory.ts';
+import { writeFiles } from '@muster/project-files/testing';
+import type { Files } from '@muster/project-files/testing';
+import { readUnitDirectories } from '@muster/project-files';
+import { readUnitFile } from './read-unit-file.ts';
+import { selectUnits } from './select-units.ts';
+import { findUnitSources } from './unit-sources.ts';
 
 const web = '[Container]\nImage=web:1\nPod=shop.pod\nVolume=data.volume:/data\n';
 let root: string;

@@ -1,0 +1,47 @@
+export { findComposeLayers } from './compose/find-layers.ts';
+export type { ImageBuild } from './compose/images.ts';
+export type { ComposeDirectory } from './compose/read-compose.ts';
+export { composeTargetName, findLosses } from './compose/translate-project.ts';
+export type { Translation } from './compose/translate-project.ts';
+export { diskFileReader, findRepositoryRoot, isUnderRoot } from './directory/disk-tree.ts';
+export {
+  compareByCodeUnit,
+  hasUnitType,
+  isUnitGlob,
+  musterYamlFileName,
+  unitFileNameOf,
+  unitNameOf,
+} from './directory/file-names.ts';
+export type { DirectoryEntry, FileSystemReader, LinkTarget } from './directory/file-tree.ts';
+export { locationOfMergedLine, mergeDropInOptions } from './directory/merge-options.ts';
+export type { OptionWithLocation } from './directory/merge-options.ts';
+export { environmentNamePattern, environmentNameRule } from './directory/parse-settings.ts';
+export { DirectoryError, formatProblem } from './directory/problems.ts';
+export type { DirectoryProblem, FileLocation } from './directory/problems.ts';
+export { isVolumeOrNetwork, quadletPlaceholderOptions } from './directory/quadlet-files.ts';
+export {
+  markDirtyIfSourcesChanged,
+  notIgnoredByGit,
+  readCheckedOutCommit,
+} from './directory/read-commit.ts';
+export { inspectUnitDirectories, readUnitDirectories } from './directory/read-directory.ts';
+export type { DirectoryUnit } from './directory/read-directory.ts';
+export { subdirectoryHint } from './directory/subdirectory-hint.ts';
+export { describeFsError } from './disk/file-problem.ts';
+export { readFileWithLimit } from './disk/read-file.ts';
+export type { Environment, EnvironmentOptions } from './environments/environment.ts';
+export { isNamedAfterPath } from './environments/read-production.ts';
+export {
+  optionKey,
+  qualifiedName,
+  renameManagedPaths,
+  unitListOption,
+} from './environments/rename-option.ts';
+export { selectDeployment } from './environments/select-environment.ts';
+export type { SelectedDeployment } from './environments/select-environment.ts';
+export {
+  effectiveOptions,
+  expandUnitSpecifiers,
+  fixedPortsOf,
+  hostPathsOf,
+} from './environments/unit-resources.ts';
