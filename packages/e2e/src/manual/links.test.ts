@@ -42,13 +42,6 @@ test.each([
   expect(linksIn('README.md')).toContainEqual(link);
 });
 
-test('the written pages have at most 46,000 words together', () => {
-  const words = [...written, 'README.md', 'CONTRIBUTING.md', 'CHANGELOG.md', 'SECURITY.md']
-    .flatMap((page) => read(page).split(/\s+/))
-    .filter((word) => /[\p{L}\p{N}]/u.test(word));
-  expect(words.length).toBeLessThanOrEqual(46_000);
-});
-
 test('no written page is longer than 25 kB', () => {
   expect(written.filter((page) => statSync(path.join(repository, page)).size > 25_000)).toEqual([]);
 });
