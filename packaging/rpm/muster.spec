@@ -16,7 +16,7 @@ Requires: libc.so.6(GLIBC_2.34)(64bit), libgcc_s.so.1()(64bit), libstdc++.so.6()
 Requires: libnss_systemd.so.2()(64bit), systemd, (dbus or dbus-1)
 Requires(post): systemd, /usr/bin/systemd-sysusers, grep
 Requires(preun): systemd, coreutils, gawk, grep
-Recommends: /usr/bin/curl, ca-certificates
+Recommends: /usr/bin/curl, ca-certificates, (iproute or iproute2)
 Suggests: e2fsprogs, git, haproxy >= 2.6, nftables, openssh-clients, restic, rsync
 
 %description
