@@ -8,6 +8,7 @@ const top = path.resolve(import.meta.dirname, '../../packages/cli/templates');
 export function readTemplates() {
   const files = readdirSync(top, { recursive: true, encoding: 'utf8' })
     .filter((name) => statSync(path.join(top, name)).isFile())
+    .map((name) => name.replaceAll(path.sep, '/'))
     .sort();
   return JSON.stringify(files.map((name) => [name, readFileSync(path.join(top, name), 'utf8')]));
 }

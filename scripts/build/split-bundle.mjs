@@ -38,7 +38,8 @@ export async function buildSplit({ outfile, banner, entryPoints, plugins, ...opt
       replaced.push(other);
       return chunks.indexOf(other);
     });
-    const output = path.relative('.', path.resolve(outfile, '..', name));
+    // esbuild's keys have forward slashes, also on Windows.
+    const output = path.relative('.', path.resolve(outfile, '..', name)).replaceAll(path.sep, '/');
     compareImports(name, replaced, metafile.outputs[output].imports);
     const isSlow = Object.keys(metafile.outputs[output].inputs).some((file) => slowCode.test(file));
     return isSlow ? source + uncachedMark : source;
