@@ -581,8 +581,4 @@ export {
   publicStatePath,
   unitsTiedTo,
 } from './data/directories.ts';
-export {
-  dataShellFunctions,
-  diskImagePrefix,
-  resticShellFunctions,
-} from './data/shell-functions.ts';
+export { podmanVolumePath } from './quadlet/mounts.ts';

@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { Agent, AddressRecordWatcher } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
+import { openUnitDataHost } from '@muster/data/machine';
 import type { Config } from '@muster/host';
-import { openNumberMapFile } from '@muster/host';
+import { openNumberMapFile, writeFileAtomically } from '@muster/host';
 import {
   createCredentialController,
   createConfinementCheck,
   MachineEnvUpdater,
   UnitHealthProber,
   openBundleMountHost,
-  openUnitDataHost,
 } from '@muster/provision';
 import type { IsolationController } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
@@ -88,7 +88,7 @@ function assembleAgent(
   const agent = new Agent({
     containers,
     unitHost: openBundleMountHost(context),
-    dataHost: openUnitDataHost(config.agent.manager, log),
+    dataHost: openUnitDataHost(config.agent.manager, log, writeFileAtomically),
     hostClash: createConfinementCheck(context, isolation),
     firewall: firewall ?? undefined,
     prober,

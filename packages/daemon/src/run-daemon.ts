@@ -2,6 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { createAlerts } from '@muster/alerts';
 import { linkSignals, untilAborted } from '@muster/core';
 import type { ExecResult } from '@muster/core';
+import { measureDiskImage } from '@muster/data/machine';
 import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
 import type { DetectedMachineInfo, MachineRecordUpdater } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
@@ -11,7 +12,6 @@ import {
   createIsolationController,
   createBundleService,
   credentialFetcher,
-  measureDiskImage,
 } from '@muster/provision';
 import type { IsolationController } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';

@@ -9,7 +9,7 @@ import {
   readHaproxyVersion,
 } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
-import { listDiskImages } from '@muster/provision';
+import { listDiskImages } from '@muster/data/machine';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
 import { watchClockSkew } from './presence/clock-watch.ts';

@@ -21,5 +21,3 @@ export { createHostsFileController } from './names/hosts-controller.ts';
 export { removeNamesFromHostsFiles } from './names/write-names.ts';
 export { UnitHealthProber } from './probes/machine-prober.ts';
 export { createConfinementCheck, openBundleMountHost } from './unit-host.ts';
-export { listDiskImages, measureDiskImage } from './data/disk-images.ts';
-export { openUnitDataHost } from './data/unit-data-host.ts';

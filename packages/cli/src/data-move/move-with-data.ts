@@ -12,7 +12,7 @@ import { waitForMove } from '../progress/wait-for-move.ts';
 import { dataMoveHelperName, readDataMoveRecord, writeDataMoveRecord } from './helper-unit.ts';
 import type { DataMoveRecord } from './helper-unit.ts';
 import { allOrThrow, DataStepRunner } from './step-runner.ts';
-import { dataMoveScript } from './step-script.ts';
+import { dataMoveScript } from '@muster/data';
 import { awaitUnitState, writeUnitState } from './unit-states.ts';
 
 interface DataMoveRequest {

@@ -17,7 +17,7 @@ import { dataHelperName, readDataRestoreRecord, writeDataRestoreRecord } from '.
 import type { DataRestoreRecord } from './helper-unit.ts';
 import { chooseSnapshot, parseSnapshots } from './snapshots.ts';
 import type { DataSnapshot } from './snapshots.ts';
-import { dataRestoreScript } from './step-script.ts';
+import { dataRestoreScript } from '@muster/data';
 
 interface DataRestoreRequest extends ConfirmOptions {
   readonly backup: DataBackup;

@@ -6,7 +6,7 @@ import { DataStepRunner } from '../data-move/step-runner.ts';
 import { awaitUnitState } from '../data-move/unit-states.ts';
 import type { DataBackup } from '../output/backup-lines.ts';
 import { dataHelperName, readDataRestoreRecord, writeDataRestoreRecord } from './helper-unit.ts';
-import { dataRestoreScript } from './step-script.ts';
+import { dataRestoreScript } from '@muster/data';
 
 /** A complete snapshot in a unit's repository. */
 export interface DataSnapshot {

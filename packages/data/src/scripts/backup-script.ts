@@ -1,4 +1,5 @@
-import { dataScriptDirectory, dataShellFunctions, resticShellFunctions } from '@muster/core';
+import { dataScriptDirectory } from '@muster/core';
+import { dataShellFunctions, resticShellFunctions } from './shell-functions.ts';
 
 /**
  * The bash script of the jobs that `generateBackupUnits` writes. Its arguments are the cluster's id,

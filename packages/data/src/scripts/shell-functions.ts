@@ -1,4 +1,4 @@
-import { podmanVolumePath } from '../quadlet/mounts.ts';
+import { podmanVolumePath } from '@muster/core';
 
 /** The image of `DiskMax=` lies beside its mount point, and its name begins so. */
 export const diskImagePrefix = '.muster-disk-';

@@ -1,4 +1,4 @@
-import { dataShellFunctions, resticShellFunctions } from '@muster/core';
+import { dataShellFunctions, resticShellFunctions } from './shell-functions.ts';
 
 /**
  * The bash script that runs as root on the machine that gets the data. Its arguments are the

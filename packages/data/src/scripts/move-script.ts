@@ -1,4 +1,4 @@
-import { dataShellFunctions } from '@muster/core';
+import { dataShellFunctions } from './shell-functions.ts';
 
 /**
  * The bash script that runs as root on both machines. Its arguments are the move's id, a step, and

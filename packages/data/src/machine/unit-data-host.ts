@@ -3,13 +3,16 @@ import { mkdir } from 'node:fs/promises';
 import type { UnitDataHost } from '@muster/agent';
 import { dataScriptDirectory } from '@muster/core';
 import type { Log } from '@muster/core';
-import { writeFileAtomically } from '@muster/host';
 import { dumpServiceText } from '@muster/systemd';
-import { backupScript } from './backup-script.ts';
+import { backupScript } from '../scripts/backup-script.ts';
 import { findImageMountPoints, mountDiskImage } from './disk-images.ts';
 
 /** Does this machine's part of `DiskMax=` and `Backup=`. */
-export function openUnitDataHost(manager: 'system' | 'user', log: Log): UnitDataHost {
+export function openUnitDataHost(
+  manager: 'system' | 'user',
+  log: Log,
+  writeFileAtomically: (path: string, text: string, mode: number) => Promise<void>,
+): UnitDataHost {
   const assertRoot = (): void => {
     if (manager === 'user')
       throw new Error('DiskMax= and Backup= need a musterd that runs as root');

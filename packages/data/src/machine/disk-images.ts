@@ -1,14 +1,9 @@
 import { existsSync, readFileSync, rmSync, statfsSync, statSync, writeFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import {
-  dataShellFunctions,
-  diskImagePrefix,
-  messageOf,
-  publicStatePath,
-  tryOrNull,
-} from '@muster/core';
+import { messageOf, publicStatePath, tryOrNull } from '@muster/core';
 import type { CgroupCounters, DiskImage, ExistingDiskImage } from '@muster/core';
 import { runProgram } from '@muster/systemd';
+import { dataShellFunctions, diskImagePrefix } from '../scripts/shell-functions.ts';
 
 /** This file has a line for each path at which an image was ever mounted for a unit. */
 const mountPointList = '/var/lib/.muster-disks';
