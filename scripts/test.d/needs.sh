@@ -63,7 +63,7 @@ provide() {
     [[ $pair == /* ]] || command -v "${pair%%:*}" >/dev/null || die "${pair%%:*} is not installed"
   done
   case $1 in
-    compiled) npx tsc -b ;;
+    compiled) scripts/compile ;;
     root:*) scripts/lab --name "test-$$" prepare "${1#*:}" ;;
     packaged-etcd) scripts/package --etcd >/dev/null ;;
     deb) scripts/lab --name "test-$$" package >/dev/null ;;

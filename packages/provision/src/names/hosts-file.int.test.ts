@@ -21,6 +21,7 @@ beforeAll(() => {
     '--bundle',
     '--platform=node',
     '--conditions=source',
+    '--loader:.sh=text',
     '--external:x11',
     '--external:usocket',
     '--log-level=warning',

@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { leaseGuardScript } from './guard-script.ts';
+import leaseGuardScript from './lease-guard.sh';
 
 let directory: string;
 

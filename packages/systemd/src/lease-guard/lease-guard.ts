@@ -12,7 +12,8 @@ import { earlierDeadlines } from '@muster/core';
 import type { LeaseDeadlines, Revision } from '@muster/core';
 import { epochFilePath, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { replaceFile, replaceFileUsingSpare, spareFileSuffix } from '../files/replace-file.ts';
-import { leaseGuardScript, leaseGuardUnitText } from './guard-script.ts';
+import { leaseGuardUnitText } from './guard-unit.ts';
+import leaseGuardScript from './lease-guard.sh';
 
 export interface LeaseGuardOptions {
   /** A directory of musterd that a reboot empties. */

@@ -1,16 +1,4 @@
-import { escapeSpecifiers, leaseGuardUnitName } from '../files/lease-binding.ts';
-
-/**
- * The script of the lease guard, `muster-lease.service`. When it ends, systemd stops the units that
- * are bound to it. It is written in POSIX sh, so that it works when musterd hangs, has ended or
- * cannot start.
- *
- * The file `lease` contains two times of the boot clock (/proc/uptime, which counts suspend) in
- * hundredths of a second. At the first one the script ends, and at the second one it kills the
- * units that are still up. As long as the machine has its lease, musterd writes later times.
- * The file `ending` exists from the decision to end until the next guard starts.
- */
-export const leaseGuardScript = `# Arguments: check, watch or end; musterd's directory; the command that calls systemctl.
+# Arguments: check, watch or end; musterd's directory; the command that calls systemctl.
 verb=$1 directory=$2
 shift 2
 systemctl=$*
@@ -25,8 +13,8 @@ read_lease() {
 # Succeeds if the time $1 has come. Sets left to the remaining time.
 is_past() {
   read -r up _ </proc/uptime
-  up=\${up%.*}\${up#*.}
-  left=$(($1 - \${up#\${up%%[!0]*}}))
+  up=${up%.*}${up#*.}
+  left=$(($1 - ${up#${up%%[!0]*}}))
   [ "$left" -le 0 ]
 }
 
@@ -40,16 +28,16 @@ nap() {
 # does.
 bound_in() {
   states=$1
-  listed=$($systemctl show --property=BoundBy --value ${leaseGuardUnitName}) || return 1
+  listed=$($systemctl show --property=BoundBy --value muster-lease.service) || return 1
   # systemctl quotes the names for a shell.
   eval "set -- $listed"
   [ $# -gt 0 ] || return 0
   bound=" $* "
   # One list is faster than a call for each unit, which takes systemd 3 ms.
   loaded=$($systemctl list-units --all --plain --no-legend --full --no-pager) || return 1
-  printf '%s\\n' "$loaded" | while read -r unit _ state _; do
+  printf '%s\n' "$loaded" | while read -r unit _ state _; do
     case " $states " in *" $state "*) ;; *) continue ;; esac
-    case $bound in *" $unit "*) printf '%s\\n' "$unit" ;; esac
+    case $bound in *" $unit "*) printf '%s\n' "$unit" ;; esac
   done
 }
 
@@ -86,7 +74,7 @@ case $verb in
       if is_past "$kill"; then
         left=10
         if [ -n "$units" ]; then
-          printf 'Killed, for it has not ended in time: %s\\n' $units
+          printf 'Killed, for it has not ended in time: %s\n' $units
           $systemctl kill --signal=KILL -- $units
         fi
       fi
@@ -94,35 +82,3 @@ case $verb in
     done
     ;;
 esac
-`;
-
-/**
- * Returns the unit file of the guard.
- * @param systemctl - the command that calls this manager, such as `systemctl` and `--user`
- */
-export function leaseGuardUnitText(directory: string, systemctl: readonly string[]): string {
-  const script = quote(`${directory}/lease-guard`);
-  const args = [directory, ...systemctl].map(quote).join(' ');
-  const run = (verb: string): string => `/bin/sh ${script} ${verb} ${args}`;
-  return `# Written by muster: units with OnPartition=stop end with this one.
-[Unit]
-Description=muster: stops units with OnPartition=stop when this machine has lost its lease
-DefaultDependencies=no
-Conflicts=shutdown.target
-Before=shutdown.target
-StartLimitIntervalSec=0
-
-[Service]
-ExecStartPre=${run('check')}
-ExecStart=${run('watch')}
-ExecStopPost=${run('end')}
-TimeoutStopSec=infinity
-OOMScoreAdjust=-1000
-`;
-}
-
-/** Quotes a word for a command line in a unit file. */
-function quote(word: string): string {
-  const escaped = escapeSpecifiers(word).replaceAll(/[\\"]/g, '\\$&').replaceAll('$', '$$$$');
-  return `"${escaped}"`;
-}
