@@ -1,4 +1,5 @@
 import * as Type from '@sinclair/typebox';
+import { recordVersion } from '@muster/core';
 import type { VersionBody } from '@muster/protocol';
 import { versionResponse } from '@muster/protocol/schemas/cluster-responses';
 import { accessOperations } from './access/operations.ts';
@@ -45,6 +46,7 @@ export const apiOperations: OperationsByPath = {
       isLocal: true,
       handle: ({ caller: { role, project } }, { self, standing }): VersionBody => ({
         version: self.version,
+        recordVersion,
         machine: self.machineId,
         hostname: self.hostname,
         ...(role === null ? {} : { role }),

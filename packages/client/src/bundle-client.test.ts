@@ -11,11 +11,15 @@ const withFiles = `${plain}[X-Files]\nTree=sha256:${'0'.repeat(64)}:/opt/shop\n`
 const older = createServer((req, res) => {
   const refuse = (status: number, code: string): void =>
     void res.writeHead(status).end(JSON.stringify({ error: { code, message: code } }));
-  if (req.url === '/v1/version') return void res.end('{"version":"0.1.0"}');
+  if (req.url === '/v1/version') return void res.end(JSON.stringify(version));
   if (req.url?.startsWith('/v1/trees') === true) return refuse(404, 'no-such-path');
   void json(req).then((body) =>
     Object.keys(Object(body)).join() === 'units' ? res.end('{}') : refuse(400, 'invalid-input'),
   );
+});
+let version: object;
+beforeEach(() => {
+  version = { version: '0.1.0' };
 });
 let client: ApiClient;
 beforeAll(async () => {
@@ -48,4 +52,15 @@ test.each([
 test('an older musterd does not seem to have no bundles', async () => {
   await expect(client.bundle('0'.repeat(64))).rejects.toMatchObject(tooOld);
   await expect(client.bundleManifest('0'.repeat(64))).rejects.toMatchObject(tooOld);
+});
+
+test.each([
+  [{ version: '0.3.0' }, 'ignore PublicPorts='],
+  [{ version: '0.4.0', recordVersion: 19 }, 'ignore DiskMax='],
+  [{ version: '0.4.0' }, 'stored'],
+  [{ version: '0.5.0', recordVersion: 21 }, 'stored'],
+])('each option of a file is compared with the musterd %j', async (daemon, outcome) => {
+  version = daemon;
+  const units = unitsOf(`${plain}[X-Fleet]\nPublicPorts=80\n DiskMax = 1G\n`);
+  expect(await client.writeUnits(units).then(() => 'stored', String)).toContain(outcome);
 });

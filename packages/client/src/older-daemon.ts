@@ -1,3 +1,5 @@
+import { knowsFeature, versionedOptionsIn } from '@muster/core';
+import type { VersionedFeature } from '@muster/core';
 import { mayHaveBundles } from '@muster/core/files';
 import type { UnitWriteRequest, VersionBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
@@ -23,8 +25,22 @@ export async function sendWithStopKeyFallback<T>(
   }
 }
 
-/** A musterd before 0.4.0 only warns of these options. */
-const recentOptions = /^[ \t]*(Backup|DiskMax|PublicPorts|RouteErrorLimit|RouteReuse)\s*=/m;
+/** The record versions of the releases whose musterd does not report its own. */
+const releasedRecordVersions: Readonly<Record<string, number>> = {
+  '0.1': 5,
+  '0.2': 12,
+  '0.3': 15,
+  '0.4': 20,
+};
+
+/** @param harm - what a musterd without the feature would do */
+function assertKnows(daemon: VersionBody, feature: VersionedFeature, harm: string): void {
+  const release = daemon.version.split('.', 2).join('.');
+  const recordVersion = daemon.recordVersion ?? releasedRecordVersions[release] ?? Infinity;
+  if (knowsFeature({ recordVersion }, feature)) return;
+  const message = `this musterd has version ${daemon.version}, and would ${harm}: upgrade it first`;
+  throw new ApiError(409, { error: { code: 'older-version', message } });
+}
 
 /**
  * Returns a function that posts a request with unit files. An older musterd would store a file with
@@ -36,19 +52,19 @@ export function unitFilePoster(
   { get, json }: RequestFunctions,
   assertKnowsFiles: () => Promise<unknown>,
 ) {
-  const assertNotOlder = async (older: RegExp, harm: string): Promise<void> => {
-    const { version } = await get<VersionBody>('/v1/version');
-    const message = `this musterd has version ${version}, and would ${harm}: upgrade it first`;
-    if (older.test(version)) throw new ApiError(409, { error: { code: 'older-version', message } });
-  };
+  const readVersion = () => get<VersionBody>('/v1/version');
   return async <T>(path: string, body: { readonly units?: readonly UnitWriteRequest[] }) => {
     const { units = [] } = body;
     const bringsFiles = units.some(({ file = '' }) => mayHaveBundles(file));
     const hasAccessRules = units.some(({ file = '' }) =>
       /^[ \t]*Route(Auth|Allow)\s*=/m.test(file),
     );
-    const [option] = units.flatMap(({ file = '' }) => recentOptions.exec(file)?.[1] ?? []);
-    if (option !== undefined) await assertNotOlder(/^0\.[1-3]\./, `ignore ${option}=`);
+    // A musterd only warns of an option that it does not know.
+    const options = units.flatMap(({ file = '' }) => versionedOptionsIn(file));
+    if (options.length > 0) {
+      const daemon = await readVersion();
+      for (const { feature, option } of options) assertKnows(daemon, feature, `ignore ${option}=`);
+    }
     try {
       return await json<T>('POST', path, {
         ...body,
@@ -58,8 +74,10 @@ export function unitFilePoster(
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== 'invalid-input') throw error;
       if (bringsFiles) await assertKnowsFiles();
-      if (hasAccessRules)
-        await assertNotOlder(/^0\.[0-2]\./, 'leave a route with RouteAuth= or RouteAllow= open');
+      if (hasAccessRules) {
+        const harm = 'leave a route with RouteAuth= or RouteAllow= open';
+        assertKnows(await readVersion(), 'routeSettings', harm);
+      }
       throw error;
     }
   };

@@ -444,6 +444,7 @@ export { isInactiveWhenDone, mayEndNormally } from './options/service-type.ts';
 export { checkUnitFile } from './lint/check-unit-file.ts';
 export { withCanonicalSpelling } from './options/spelling.ts';
 export { blueGreenObstacle } from './options/strategy.ts';
+export { featuresOfUnitFile, versionedOptionsIn } from './unit-facts/option-versions.ts';
 export { deriveSurgeFile, surgeSourceHash } from './unit-facts/surge-file.ts';
 export {
   jobRunContentHash,

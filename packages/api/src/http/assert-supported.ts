@@ -1,6 +1,5 @@
-import { unitFactsOf, machinesTooOldFor } from '@muster/core';
+import { featuresOfUnitFile, machinesTooOldFor } from '@muster/core';
 import type { ClusterSnapshot, VersionedFeature, UnitRegistry, UnitWrite } from '@muster/core';
-import { laterConfinedLine } from '@muster/core/confinement';
 import { routeHostRefs } from '@muster/core/routes';
 import { HttpError } from './http-error.ts';
 
@@ -19,32 +18,8 @@ type NewFile = readonly [unit: string, text: string | undefined];
 function newerOptions(files: readonly NewFile[]): ReadonlyMap<VersionedFeature, string> {
   const phrases = new Map<VersionedFeature, string>();
   for (const [name, text] of files) {
-    const facts = unitFactsOf(name, text);
-    const line = phrases.has('laterConfinedLines') ? null : laterConfinedLine(name, text ?? '');
-    if (line !== null) phrases.set('laterConfinedLines', `${name} is confined and has ${line}`);
-    if (!phrases.has('sticky') && facts.isSticky) phrases.set('sticky', `${name} has Sticky=yes`);
-    if (!phrases.has('files') && facts.bundles.length > 0)
-      phrases.set('files', `${name} brings files`);
-    if (
-      !phrases.has('assets') &&
-      text?.includes('\nAssets=') &&
-      facts.requirements.files?.hasAssets
-    )
-      phrases.set('assets', `${name} has Assets=`);
-    const routing = phrases.has('routes') ? undefined : facts.routing.routingOption;
-    if (routing !== undefined) phrases.set('routes', `${name} has ${routing}`);
-    const setting = phrases.has('routeSettings') ? undefined : facts.routeSettingsOption;
-    if (setting !== undefined) phrases.set('routeSettings', `${name} has ${setting}=`);
-    if (!phrases.has('blueGreen') && facts.isBlueGreen)
-      phrases.set('blueGreen', `${name} has Strategy=blue-green`);
-    if (text?.includes('\nPublicPorts=')) phrases.set('firewall', `${name} has PublicPorts=`);
-    if (text?.includes('\nRouteReuse=')) phrases.set('routeReuse', `${name} has RouteReuse=`);
-    if (text?.includes('\nRouteErrorLimit='))
-      phrases.set('errorLimit', `${name} has RouteErrorLimit=`);
-    const data = /^(?:Backup|DiskMax)=/m.exec(text ?? '');
-    if (data !== null) phrases.set('unitData', `${name} has ${data[0]}`);
-    const option = phrases.has('checks') ? undefined : facts.checksOption;
-    if (option !== undefined) phrases.set('checks', `${name} has ${option}=`);
+    for (const { feature, phrase } of featuresOfUnitFile(name, text ?? ''))
+      if (!phrases.has(feature)) phrases.set(feature, `${name} ${phrase}`);
   }
   return phrases;
 }

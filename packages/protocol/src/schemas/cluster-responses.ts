@@ -36,6 +36,11 @@ import { votes } from './server-responses.ts';
 
 export const versionResponse = namedObject('Version', {
   version: Type.String(),
+  recordVersion: Type.Optional(
+    Type.Integer({
+      description: 'A number that grows whenever musterd learns new options or records.',
+    }),
+  ),
   machine,
   hostname: Type.String(),
   role: Type.Optional(enumOf(accessRoles, { description: 'The role of the caller.' })),

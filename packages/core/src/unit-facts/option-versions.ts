@@ -1,0 +1,80 @@
+import { laterConfinedLine } from '../confinement/later-lines.ts';
+import type { VersionedFeature } from '../model/feature-versions.ts';
+import { unitFactsOf } from './unit-facts.ts';
+import type { UnitFacts } from './unit-facts.ts';
+
+type OptionVersion = { readonly feature: VersionedFeature } & (
+  | {
+      /** Any line with one of these names needs the feature. This is the form for a new option. */
+      readonly options: readonly string[];
+    }
+  | {
+      /** For a feature that depends on values: says what the unit has, or returns nothing. */
+      readonly describe: (
+        facts: UnitFacts,
+        name: string,
+        text: string,
+      ) => string | false | null | undefined;
+    }
+);
+
+/** The feature that each unit option needs. A musterd without it would ignore the option. */
+const optionVersions: readonly OptionVersion[] = [
+  { feature: 'laterConfinedLines', describe: (_, name, text) => describeConfinedLine(name, text) },
+  { feature: 'sticky', describe: (facts) => facts.isSticky && 'has Sticky=yes' },
+  { feature: 'files', describe: (facts) => facts.bundles.length > 0 && 'brings files' },
+  {
+    feature: 'assets',
+    describe: (facts, _, text) =>
+      text.includes('\nAssets=') && facts.requirements.files?.hasAssets && 'has Assets=',
+  },
+  {
+    feature: 'routes',
+    describe: ({ routing }) => routing.routingOption && `has ${routing.routingOption}`,
+  },
+  {
+    feature: 'routeSettings',
+    describe: ({ routeSettingsOption: option }) => option && `has ${option}=`,
+  },
+  { feature: 'blueGreen', describe: (facts) => facts.isBlueGreen && 'has Strategy=blue-green' },
+  { feature: 'firewall', options: ['PublicPorts'] },
+  { feature: 'routeReuse', options: ['RouteReuse'] },
+  { feature: 'errorLimit', options: ['RouteErrorLimit'] },
+  { feature: 'unitData', options: ['Backup', 'DiskMax'] },
+  { feature: 'checks', describe: ({ checksOption: option }) => option && `has ${option}=` },
+];
+
+function describeConfinedLine(name: string, text: string): string | null {
+  const line = laterConfinedLine(name, text);
+  return line && `is confined and has ${line}`;
+}
+
+function findOption(text: string, options: readonly string[]): string | undefined {
+  return options.find(
+    (option) => text.includes(option) && new RegExp(`^[ \\t]*${option}\\s*=`, 'm').test(text),
+  );
+}
+
+/**
+ * Returns the features that a unit file needs, each with a phrase such as "has Backup=".
+ * @param text - normalised, as it is stored
+ */
+export function featuresOfUnitFile(
+  name: string,
+  text: string,
+): { feature: VersionedFeature; phrase: string }[] {
+  const facts = unitFactsOf(name, text);
+  return optionVersions.flatMap(({ feature, ...row }) => {
+    const option = 'options' in row && findOption(text, row.options);
+    const phrase = 'describe' in row ? row.describe(facts, name, text) : option && `has ${option}=`;
+    return phrase ? { feature, phrase } : [];
+  });
+}
+
+/** Returns the options that need a feature whatever their value, in a file as its user wrote it. */
+export function versionedOptionsIn(text: string): { feature: VersionedFeature; option: string }[] {
+  return optionVersions.flatMap(({ feature, ...row }) => {
+    const option = 'options' in row && findOption(text, row.options);
+    return option ? { feature, option } : [];
+  });
+}
