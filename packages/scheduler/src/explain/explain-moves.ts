@@ -16,7 +16,7 @@ import {
   failoverHostFor,
   updatedAffinityGroupOf,
 } from '../moves/decide-move.ts';
-import { DisruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
+import { forecastBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
 import { initialMoveFields } from '../moves/move-group.ts';
 import { jobsAwaitedByMove } from '../moves/move-progress.ts';
 import { isJobRunning, nextJobPauseStep, triggeredJobs } from '../moves/triggered-jobs.ts';
@@ -81,7 +81,7 @@ function explainHost(
   const { id } = host;
   const isForced = isAsked || model.snapshot.maintenance.get(id)?.task?.isForced === true;
   const busy = movingUnits(model.snapshot);
-  const budget = new DisruptionBudget(model, 'drain-forecast');
+  const budget = forecastBudget(model, 'drain-forecast');
   const { jobs } = triggeredJobs(model, isForced ? [] : host.placed.keys(), id);
   const atWork = new Set(jobs.filter((job) => isJobRunning(model, job)).map(({ unit }) => unit));
   const options = { isForced, budget: readOnlyBudget(budget), busy };
@@ -176,7 +176,7 @@ export function explainTurns(
   model: Model,
   names: readonly string[],
 ): ReturnType<PlacementExplainer['turns']> {
-  const budget = readOnlyBudget(new DisruptionBudget(model, 'forecast'));
+  const budget = readOnlyBudget(forecastBudget(model));
   const reasons = new Map<string, string>();
   for (const name of names) {
     const unit = model.pending.get(name);

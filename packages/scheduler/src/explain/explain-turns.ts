@@ -3,7 +3,8 @@ import type { PlacementExplainer } from '@muster/core';
 import { hasFailedOn, hasReachedDesiredState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { decideMove, updatedAffinityGroupOf } from '../moves/decide-move.ts';
-import { DisruptionBudget } from '../moves/disruption-budget.ts';
+import { forecastBudget } from '../moves/disruption-budget.ts';
+import type { DisruptionBudget } from '../moves/disruption-budget.ts';
 import { holdersOf } from '../turns/turn-context.ts';
 import type { TurnBlocker } from '../turns/turn-context.ts';
 import { findTurnBlockers } from '../turns/turns.ts';
@@ -50,7 +51,7 @@ export function explainTurnWaits(
     isAvailable,
     disrupted: new Set(),
   });
-  const budget = new DisruptionBudget(model, 'forecast');
+  const budget = forecastBudget(model);
   const moving = new Set([...activeMoves].filter((name) => !isStranded(model, name, outcome)));
   const situation = { model, outcome, moving, turns, budget };
   // The units of a group share one blocker object, so each is explained only once.

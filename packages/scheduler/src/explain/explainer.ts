@@ -96,6 +96,7 @@ function explainReboots(
     model,
     at,
     members: () => members,
+    disrupted: new Set<string>(),
     hasLasted: () => false,
     givenUp: [],
     tried: new Set<string>(),

@@ -32,12 +32,12 @@ export class RebootCoordinator {
   /**
    * Writes at most one step. Returns when to call again, in boot-clock ms, or null for no deadline.
    */
-  async step(readModel: () => Model): Promise<number | null> {
+  async step(readModel: () => Model, disrupted: ReadonlySet<string>): Promise<number | null> {
     const { view, leadership, clock, log } = this.#context;
     const { maintenance, updateGroups } = view.snapshot();
     if (maintenance.size === 0 && updateGroups.size === 0 && this.#since.size === 0) return null;
     const model = readModel();
-    const { decided, wakeAt } = this.#decide(model);
+    const { decided, wakeAt } = this.#decide(model, disrupted);
     const step = firstStep(decided);
     if (step === undefined) return wakeAt;
     const change = rebootTaskWrite(model.snapshot, step.id, step.task.group, step);
@@ -52,13 +52,17 @@ export class RebootCoordinator {
     return clock.monotonic();
   }
 
-  #decide(model: Model): { readonly decided: readonly Decided[]; readonly wakeAt: number | null } {
+  #decide(
+    model: Model,
+    disrupted: ReadonlySet<string>,
+  ): { readonly decided: readonly Decided[]; readonly wakeAt: number | null } {
     const { clock } = this.#context;
     const [now, at] = [clock.monotonic(), clock.now()];
     const since = new Map<string, number>();
     const deadlines = new Set<number>();
     const decided = decideReboots({
       model,
+      disrupted,
       at,
       members: () => {
         deadlines.add(now + probeEveryMs);

@@ -187,7 +187,8 @@ export class LeaderTerm {
     // Reboots are decided only from a snapshot that has all other decisions, including the brake's.
     if (brake !== null || moves.moves !== null) return;
     if (addresses.length + plan.changeWrites.length > 0) return;
-    this.#wakeTimer.set(earliestDeadline([wakeAt, await this.#reboots.step(read)]));
+    const rebootsAt = await this.#reboots.step(read, plan.disrupted);
+    this.#wakeTimer.set(earliestDeadline([wakeAt, rebootsAt]));
   }
 
   async #commitPlacements(

@@ -80,7 +80,7 @@ export class DisruptionBudget {
   constructor(
     model: Model,
     purpose: keyof typeof chargedMoves,
-    ledger = new Set<string>(),
+    ledger: Set<string>,
     instancesOf = (template: string): TemplateInstances => ({
       up: none,
       others: model.instances.get(template) ?? [],
@@ -236,6 +236,14 @@ export class DisruptionBudget {
     this.#groups.set(template ?? name, group);
     return group;
   }
+}
+
+/** Opens a budget that predicts what could happen later. A decision to stop a unit needs the ledger. */
+export function forecastBudget(
+  model: Model,
+  purpose: 'forecast' | 'drain-forecast' = 'forecast',
+): DisruptionBudget {
+  return new DisruptionBudget(model, purpose, new Set());
 }
 
 /** Returns a view of the budget that is never charged, so that each unit is checked on its own. */

@@ -28,7 +28,10 @@ function reboot({ cluster }: RoutedCluster, machine: string, state: RebootTask['
 }
 
 const rebootBlocker = (c: RoutedCluster) =>
-  unitRebootBlocker(modelOf(c), { id: 'm1', task: task('draining') });
+  unitRebootBlocker(
+    { model: modelOf(c), disrupted: new Set() },
+    { id: 'm1', task: task('draining') },
+  );
 
 test.each<[Partial<Machine>, string]>([
   [{ haproxy: undefined }, 'has no HAProxy: install'],

@@ -7,7 +7,8 @@ import {
   simulateMove,
 } from './better-host.ts';
 import type { RebalanceSimulation } from './better-host.ts';
-import { DisruptionBudget } from './disruption-budget.ts';
+import { forecastBudget } from './disruption-budget.ts';
+import type { DisruptionBudget } from './disruption-budget.ts';
 import { staleProxyRoutesReason } from './ingress-machines.ts';
 import type { Host } from '../hosts/host.ts';
 import type { Model } from '../model/model.ts';
@@ -66,7 +67,7 @@ function* sweep(
   const { model } = state;
   // Units stay on a cordoned machine, because they could not come back.
   const open = model.schedulable.filter(({ maintenance }) => maintenance === null);
-  const budget = new DisruptionBudget(model, 'forecast');
+  const budget = forecastBudget(model);
   const groups = new Map(open.map((host) => [host, movableGroups(model, host, budget)]));
   const loadOf = hostLoadScorer(model.snapshot);
   for (let from = mostLoaded(groups.keys(), loadOf); from !== null;) {

@@ -44,21 +44,25 @@ export class Rebalancer {
    */
   step(
     model: Model,
-    plan: Pick<Plan, 'moves' | 'changes' | 'changeWrites'>,
+    plan: Pick<Plan, 'moves' | 'changes' | 'changeWrites' | 'disrupted'>,
     times: { readonly now: number; readonly at: number },
   ): { readonly step: RebalanceStep; readonly wakeAt: number | null } {
     const { rebalance } = model.snapshot;
     // Rebalance only if the plan has no other changes, so that their result is visible first.
     const isQuiet =
       plan.changes.length + plan.changeWrites.length === 0 && rebalanceBlocker(model) === null;
-    if (rebalance === null) return this.#beginAutomatically(model, { isQuiet, ...times });
+    if (rebalance === null)
+      return this.#beginAutomatically(model, plan.disrupted, { isQuiet, ...times });
     return { step: this.#continue(model, rebalance, { plan, isQuiet }), wakeAt: null };
   }
 
   #continue(
     model: Model,
     before: Rebalance,
-    { plan, isQuiet }: { readonly plan: Pick<Plan, 'moves'>; readonly isQuiet: boolean },
+    {
+      plan,
+      isQuiet,
+    }: { readonly plan: Pick<Plan, 'moves' | 'disrupted'>; readonly isQuiet: boolean },
   ): RebalanceStep {
     const ended = endedBy(before, plan);
     const { moves, end, moved, limit, atOnce } = ended;
@@ -70,13 +74,14 @@ export class Rebalancer {
     }
     if (!isQuiet || moves.length >= atOnce) return stepTo(before, ended);
     const free = Math.min(atOnce, maxParallelMoves, (limit ?? Infinity) - moved) - moves.length;
-    const begun = this.#take(model, free, moves);
+    const begun = this.#take(model, free, new Set([...plan.disrupted, ...unitsStoppedBy(moves)]));
     if (begun.length > 0) return stepTo(before, { ...ended, moves: [...moves, ...begun] });
     return isOver(before) ? { type: 'remove' } : stepTo(before, ended);
   }
 
   #beginAutomatically(
     model: Model,
+    disrupted: ReadonlySet<string>,
     { isQuiet, now, at }: { readonly isQuiet: boolean; readonly now: number; readonly at: number },
   ): { readonly step: RebalanceStep; readonly wakeAt: number | null } {
     this.#next = [];
@@ -93,7 +98,7 @@ export class Rebalancer {
     if (now < dueAt) return { step: null, wakeAt: dueAt };
     if (!isQuiet) return later;
     this.#newMachines.clear();
-    const moves = this.#take(model, 1, []);
+    const moves = this.#take(model, 1, disrupted);
     if (moves.length === 0) return later;
     const origin = { by: 'rebalance=auto', at };
     const record = { origin, limit: null, atOnce: 1, moved: 0, moves };
@@ -110,19 +115,19 @@ export class Rebalancer {
   }
 
   /** Takes up to `count` of the precomputed moves, and computes new ones if none is left. */
-  #take(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
-    const known = model.index.tentatively(() => this.#takeKnown(model, count, underWay));
+  #take(model: Model, count: number, disrupted: ReadonlySet<string>): StartedMove[] {
+    const known = model.index.tentatively(() => this.#takeKnown(model, count, disrupted));
     if (known.length > 0) return known;
     const found = model.index.tentatively(() => takeFirst(findRebalanceMoves(model), maxInAdvance));
     this.#next = found.map(({ gain: _gain, ...move }) => move);
-    return model.index.tentatively(() => this.#takeKnown(model, count, underWay));
+    return model.index.tentatively(() => this.#takeKnown(model, count, disrupted));
   }
 
-  #takeKnown(model: Model, count: number, underWay: readonly StartedMove[]): StartedMove[] {
+  #takeKnown(model: Model, count: number, disrupted: ReadonlySet<string>): StartedMove[] {
     const taken: StartedMove[] = [];
     if (this.#next.length === 0) return taken;
     const state = newRebalanceSimulation(model);
-    const budget = new DisruptionBudget(model, 'move', new Set(unitsStoppedBy(underWay)));
+    const budget = new DisruptionBudget(model, 'move', new Set(disrupted));
     const revisionOf = (unit: string): number => holderOf(model.snapshot, unit)?.modRevision ?? 0;
     while (taken.length < count) {
       const next = this.#next.shift();

@@ -4,6 +4,8 @@ import type { Model } from '../model/model.ts';
 /** The input for deciding the steps of reboots. */
 export interface RebootContext {
   readonly model: Model;
+  /** `Plan.disrupted` of the same pass. */
+  readonly disrupted: ReadonlySet<string>;
   /** The current time in ms since the epoch, for update windows and timestamps. */
   readonly at: number;
   /** Returns the members of etcd as recently probed, or null if they are not known. */

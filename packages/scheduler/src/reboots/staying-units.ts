@@ -8,7 +8,7 @@ import type { MoveDecision } from '../moves/decide-move.ts';
 import { DisruptionBudget, readOnlyBudget } from '../moves/disruption-budget.ts';
 import { stoppingUnits } from '../moves/successors.ts';
 import { triggeredJobs } from '../moves/triggered-jobs.ts';
-import type { Reboot } from './context.ts';
+import type { Reboot, RebootContext } from './context.ts';
 import { allMoves, unitsStoppedBy } from '../model/stored-moves.ts';
 
 /** The expected result of the drain of a machine. */
@@ -19,13 +19,16 @@ interface Forecast {
   readonly blocker: string | null;
 }
 
+type Situation = Pick<RebootContext, 'model' | 'disrupted'>;
+
 const wayOut = 'a reboot with --force stops it nevertheless';
 
 /**
  * Returns which unit blocks a machine's reboot, or null if nothing more can move and the rest may
  * go down. Jobs that have a trigger are left to `pauseJobsForReboot`.
  */
-export function unitRebootBlocker(model: Model, { id, task }: Reboot): string | null {
+export function unitRebootBlocker(context: Situation, { id, task }: Reboot): string | null {
+  const { model } = context;
   const host = model.hosts.get(id);
   if (host === undefined) return 'it is absent';
   const isForced = task.isForced === true;
@@ -38,7 +41,7 @@ export function unitRebootBlocker(model: Model, { id, task }: Reboot): string | 
   const [ending] = stoppingUnits(model, host);
   if (ending !== undefined && !isForced) return `${ending}: it has not ended there yet`;
   const failed = new Map(Object.entries(task.failed ?? {}));
-  const { departures, budget } = departuresFrom(model, host, isForced);
+  const { departures, budget } = departuresFrom(context, host, isForced);
   const jobs = jobsOn(model, host);
   for (const departure of departures) {
     const { group } = departure;
@@ -58,11 +61,12 @@ export function unitRebootBlocker(model: Model, { id, task }: Reboot): string | 
   return isForced ? null : unpausable(model, host, new Set());
 }
 
-export function forecastDrain(model: Model, { id, task }: Reboot): Forecast {
+export function forecastDrain(context: Situation, { id, task }: Reboot): Forecast {
+  const { model } = context;
   const host = model.hosts.get(id);
   if (host === undefined) return { leaving: new Set(), blocker: null };
   const isForced = task.isForced === true;
-  const { departures, budget } = departuresFrom(model, host, isForced);
+  const { departures, budget } = departuresFrom(context, host, isForced);
   const mayGo = departures.filter(({ type }) => type === 'goes' || type === 'waits');
   const names = mayGo.flatMap(({ group }) => group.map(({ name }) => name));
   const leaving = new Set(model.hosts.size > 1 ? names : []);
@@ -91,12 +95,12 @@ function jobsOn(model: Model, host: Host): ReadonlySet<string> {
 
 /** Simulates the drain of a host, without changing the model. */
 function departuresFrom(
-  model: Model,
+  { model, disrupted }: Situation,
   host: Host,
   isForced: boolean,
 ): { readonly departures: readonly MoveDecision[]; readonly budget: DisruptionBudget } {
   const busy = new Set(unitsStoppedBy(allMoves(model.snapshot)));
-  const budget = new DisruptionBudget(model, 'reboot');
+  const budget = new DisruptionBudget(model, 'reboot', new Set(disrupted));
   const leaving = { isForced, budget: readOnlyBudget(budget), busy };
   const departures = model.index.tentatively(() =>
     affinityGroupsOn(model, host).map((group) => decideMove(model, group, host, leaving)),

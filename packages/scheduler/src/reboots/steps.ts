@@ -85,7 +85,7 @@ function blockerAfterDrain(
   reboot: Reboot,
   others: readonly Reboot[],
 ): string | null {
-  const { leaving, blocker } = forecastDrain(context.model, reboot);
+  const { leaving, blocker } = forecastDrain(context, reboot);
   return etcdRebootBlocker(context, reboot, others, leaving) ?? blocker;
 }
 
@@ -133,7 +133,7 @@ function prepare(
   const down = others.filter((other) => other.task.state !== 'draining');
   const other =
     rebootStartBlocker(context, reboot, down) ??
-    unitRebootBlocker(model, reboot) ??
+    unitRebootBlocker(context, reboot) ??
     etcdRebootBlocker(context, reboot, down);
   const job = other === null && task.isForced !== true ? awaitedJob(context, reboot) : null;
   const blocker = job === null ? other : `${job.unit}: ${job.reason}`;

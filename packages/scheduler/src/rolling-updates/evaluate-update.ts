@@ -278,7 +278,7 @@ function withFaults(
     // Too many errors are the fault of a version, so all its copies are rolled back.
     if (fault === null && findBlockingFailure(failures, unit)?.code !== 'errors') continue;
     if (fault !== null) note(unit, copy.machine, fault);
-    if (copy.modRevision < since || !mayRollBack(model, member, { ...members, failures })) continue;
+    if (copy.modRevision < since || !mayRollBack(plan, member, { ...members, failures })) continue;
     failures = markForRollback(failures, member);
     rollbacks.push(member);
   }

@@ -21,17 +21,18 @@ import type { ChangeMember, ChangeMembers } from '../model/workload.ts';
 
 /** Whether a copy that has failed the change is rolled back now. */
 export function mayRollBack(
-  model: Model,
+  plan: PlanState,
   member: ChangeMember,
   group: ChangeMembers & { readonly failures: readonly ChangeFailure[] },
 ): boolean {
+  const { model } = plan;
   const { unit, copy } = member;
   if (requirementsOf(model, copy).replacement.goesBack !== 'at-once') return false;
   // A moving unit needs no rollback, because a failed move returns to the old copy.
   const isMoving = movesUnderWay(model.snapshot.moves).some(({ units }) => {
     return units.includes(unit.name);
   });
-  if (isMoving || !hasWayBack(model, member) || !mayBeStopped(model, member, group.failures))
+  if (isMoving || !hasWayBack(model, member) || !mayBeStopped(plan, member, group.failures))
     return false;
   // If the copies with the old file are all unhealthy too, a rollback would not help.
   const old = group.waiting.filter((each) => model.hosts.has(each.copy.machine));
@@ -43,7 +44,7 @@ export function mayRollBack(
  * is up. If the cause lies elsewhere, no restarted copy would get requests.
  */
 function mayBeStopped(
-  model: Model,
+  { model, disrupted }: PlanState,
   { copy }: ChangeMember,
   failures: readonly ChangeFailure[],
 ): boolean {
@@ -57,7 +58,7 @@ function mayBeStopped(
   const { maxUnavailable } = requirementsOf(model, copy).availability;
   const most = Math.min(maxUnavailableCount(maxUnavailable, others.length + 1), others.length);
   const counted = new Set([copy, ...down].map(({ unit }) => unit));
-  const spent = new DisruptionBudget(model, 'update').spentWith(copy.unit);
+  const spent = new DisruptionBudget(model, 'update', disrupted).spentWith(copy.unit);
   return down.length + spent.filter((name) => !counted.has(name)).length < Math.max(1, most);
 }
 

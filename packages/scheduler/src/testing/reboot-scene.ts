@@ -98,6 +98,7 @@ export class Scene {
       model: buildModel(this.cluster.snapshot(), new Map()),
       at: Date.parse('2026-12-24T12:00Z'),
       members: () => this.members,
+      disrupted: new Set(),
       hasLasted: (_, ms) => this.elapsedMs >= ms,
       givenUp: [],
       tried: new Set(),

@@ -64,14 +64,14 @@ export function decideGlobalUnitTurns(
 const machineByMachine: TurnBlocker = { type: 'busy', reason: 'it is changed machine by machine' };
 
 function restartCopies(
-  { model, turns, isAvailable, canaries }: TurnDecisionInput,
+  { model, turns, isAvailable, canaries, disrupted }: TurnDecisionInput,
   next: UnitSpec,
   { updated, waiting }: Readonly<Record<'updated' | 'waiting', readonly Assignment[]>>,
 ): TurnBlocker {
   const { name } = next;
   const notYetAvailable = updated.filter(({ machine }) => !isAvailable(name, machine));
-  const stopping = new Set(notYetAvailable.map(({ machine }) => copyKey(name, machine)));
-  const budget = new DisruptionBudget(model, 'global-update', stopping);
+  const stopping = notYetAvailable.map(({ machine }) => copyKey(name, machine));
+  const budget = new DisruptionBudget(model, 'global-update', new Set([...disrupted, ...stopping]));
   // A copy that hangs while starting must not block the change that fixes it.
   const starting = waiting.find(({ machine }) => isStartingOn(model, name, machine));
   if (starting !== undefined && notYetAvailable.length === 0)
