@@ -7,7 +7,6 @@ export {
   confinementWarnings,
   confineUnit,
 } from './confinement/confine-unit.ts';
-export { laterConfinedLine } from './confinement/later-lines.ts';
 export { isolationMismatch, projectMachineMismatch } from './confinement/machines.ts';
 export { readConfinedMark } from './confinement/mark.ts';
 export {

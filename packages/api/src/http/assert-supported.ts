@@ -1,4 +1,4 @@
-import { featuresOfUnitFile, machinesTooOldFor } from '@muster/core';
+import { featuresOfUnitFile, machinesTooOldFor, unitFactsOf } from '@muster/core';
 import type { ClusterSnapshot, VersionedFeature, UnitRegistry, UnitWrite } from '@muster/core';
 import { routeHostRefs } from '@muster/core/routes';
 import { HttpError } from './http-error.ts';
@@ -18,7 +18,7 @@ type NewFile = readonly [unit: string, text: string | undefined];
 function newerOptions(files: readonly NewFile[]): ReadonlyMap<VersionedFeature, string> {
   const phrases = new Map<VersionedFeature, string>();
   for (const [name, text] of files) {
-    for (const { feature, phrase } of featuresOfUnitFile(name, text ?? ''))
+    for (const { feature, phrase } of featuresOfUnitFile(unitFactsOf(name, text), text ?? ''))
       if (!phrases.has(feature)) phrases.set(feature, `${name} ${phrase}`);
   }
   return phrases;

@@ -1,6 +1,4 @@
-import { laterConfinedLine } from '../confinement/later-lines.ts';
 import type { VersionedFeature } from '../model/feature-versions.ts';
-import { unitFactsOf } from './unit-facts.ts';
 import type { UnitFacts } from './unit-facts.ts';
 
 type OptionVersion = { readonly feature: VersionedFeature } & (
@@ -10,22 +8,21 @@ type OptionVersion = { readonly feature: VersionedFeature } & (
     }
   | {
       /** For a feature that depends on values: says what the unit has, or returns nothing. */
-      readonly describe: (
-        facts: UnitFacts,
-        name: string,
-        text: string,
-      ) => string | false | null | undefined;
+      readonly describe: (facts: UnitFacts, text: string) => string | false | null | undefined;
     }
 );
 
 /** The feature that each unit option needs. A musterd without it would ignore the option. */
 const optionVersions: readonly OptionVersion[] = [
-  { feature: 'laterConfinedLines', describe: (_, name, text) => describeConfinedLine(name, text) },
+  {
+    feature: 'laterConfinedLines',
+    describe: ({ laterConfinedLine: line }) => line && `is confined and has ${line}`,
+  },
   { feature: 'sticky', describe: (facts) => facts.isSticky && 'has Sticky=yes' },
   { feature: 'files', describe: (facts) => facts.bundles.length > 0 && 'brings files' },
   {
     feature: 'assets',
-    describe: (facts, _, text) =>
+    describe: (facts, text) =>
       text.includes('\nAssets=') && facts.requirements.files?.hasAssets && 'has Assets=',
   },
   {
@@ -44,11 +41,6 @@ const optionVersions: readonly OptionVersion[] = [
   { feature: 'checks', describe: ({ checksOption: option }) => option && `has ${option}=` },
 ];
 
-function describeConfinedLine(name: string, text: string): string | null {
-  const line = laterConfinedLine(name, text);
-  return line && `is confined and has ${line}`;
-}
-
 function findOption(text: string, options: readonly string[]): string | undefined {
   return options.find(
     (option) => text.includes(option) && new RegExp(`^[ \\t]*${option}\\s*=`, 'm').test(text),
@@ -60,13 +52,12 @@ function findOption(text: string, options: readonly string[]): string | undefine
  * @param text - normalised, as it is stored
  */
 export function featuresOfUnitFile(
-  name: string,
+  facts: UnitFacts,
   text: string,
 ): { feature: VersionedFeature; phrase: string }[] {
-  const facts = unitFactsOf(name, text);
   return optionVersions.flatMap(({ feature, ...row }) => {
     const option = 'options' in row && findOption(text, row.options);
-    const phrase = 'describe' in row ? row.describe(facts, name, text) : option && `has ${option}=`;
+    const phrase = 'describe' in row ? row.describe(facts, text) : option && `has ${option}=`;
     return phrase ? { feature, phrase } : [];
   });
 }

@@ -1,3 +1,4 @@
+import { laterConfinedLine } from '../confinement/later-lines.ts';
 import { readConfinedMark } from '../confinement/mark.ts';
 import { withoutSandbox } from '../confinement/sandbox.ts';
 import { sourcesWithDigests, xFilesSectionName, mayHaveBundles } from '../files/bundle-lines.ts';
@@ -129,6 +130,11 @@ export class UnitFacts {
   get checksOption(): string | undefined {
     const mayHave = /^(?:Check|DrainSec|Rollback|CanarySec)=/m.test(this.#source.text);
     return mayHave ? this.requirements.replacement.newerOption : undefined;
+  }
+
+  /** A line that the first version of the sandbox refuses, if the unit is confined. */
+  get laterConfinedLine(): string | null {
+    return laterConfinedLine(this.#name, this.#source.text);
   }
 
   get routing(): UnitRouting {
