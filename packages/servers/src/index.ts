@@ -36,7 +36,7 @@ export {
 export { lastKnownAddresses, MachineAddressFile } from './notices/known-machines.ts';
 export { stepDownMarkerFile, steppedDownMessage } from './notices/notice-files.ts';
 export { oldCaNoticeFile } from './notices/old-ca-notices.ts';
-export type { OldCaNotice } from './notices/old-ca-notices.ts';
+export type { RestoreNoticeWithCertificate } from './notices/old-ca-notices.ts';
 export { createRestoreNotice } from './notices/server-rounds.ts';
 export { signRestoreNotice } from './notices/signed-notice.ts';
 export { etcdLivenessWindowMs } from './notices/store-watch.ts';

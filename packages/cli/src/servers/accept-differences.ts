@@ -7,7 +7,7 @@ import { machineDisplayName, machineList } from './accept-lines.ts';
 
 /* These lines name what the machines know, and the restored backup does not. */
 
-export function stickyDataLines(body: RestoreStatusBody): string[] {
+export function describeStickyDataLocations(body: RestoreStatusBody): string[] {
   return (body.stickyData ?? []).map(({ unit, machine, inBackup, follows }) => {
     const [now, before] = [machine, inBackup].map((id) => machineDisplayName(body, id));
     if (inBackup === null) return `${unit} has its data on ${now}, and will run only there.`;

@@ -15,7 +15,7 @@ import {
   forgottenJobLines,
   keptCredentialLines,
   revocationLines,
-  stickyDataLines,
+  describeStickyDataLocations,
 } from './accept-differences.ts';
 import {
   restorePreviewTable,
@@ -161,7 +161,12 @@ function showEffects(
   const marked = all.map((copy) => (chosen.has(copy) ? asReleased(copy) : copy));
   const table = restorePreviewTable(body, marked);
   const { missing } = body;
-  say(...table, ...resumingWorkNotes(body), ...stickyDataLines(body), ...forgottenJobLines(body));
+  say(
+    ...table,
+    ...resumingWorkNotes(body),
+    ...describeStickyDataLocations(body),
+    ...forgottenJobLines(body),
+  );
   say(...keptCredentialLines(body), ...revocationLines(body));
   const isUnderWay =
     body.rollouts.length > 0 || body.rolling !== undefined || body.undone !== undefined;

@@ -1,4 +1,4 @@
-import { formatSlotCommand } from './reuse.ts';
+import { formatReuseServerCommand } from './reuse.ts';
 import type { ReuseSlot, SlotCommand } from './reuse.ts';
 import {
   backendServerName,
@@ -87,7 +87,7 @@ export function commandsToSyncServers(
 export function formatHaproxyCommand(command: HaproxyCommand): string {
   if (command.type === 'leave') return 'add acl #1 yes';
   if (command.type === 'stay') return 'del acl #1 yes';
-  if (command.type === 'slot') return formatSlotCommand(command);
+  if (command.type === 'slot') return formatReuseServerCommand(command);
   if (command.type === 'point-backup') {
     const { backend, to } = command;
     const address = `addr ${to.ip} port ${to.port}`;

@@ -118,7 +118,7 @@ export function commandsToSyncSlots(
     .map((slot) => ({ type: 'slot', backend, slot: slot.name, to: chosen.get(slot) ?? null }));
 }
 
-export function formatSlotCommand({ backend, slot, to }: SlotCommand): string {
+export function formatReuseServerCommand({ backend, slot, to }: SlotCommand): string {
   const server = `server ${reuseBackendOf(backend)}/${slot}`;
   if (to === null) return `disable ${server}`;
   return `set ${server} addr ${to.ip} port ${to.port};enable ${server}`;

@@ -5,7 +5,7 @@ import type { Restore, RestoreNotice } from '@muster/core/recovery';
 import { readFileIfPresent, tlsPaths } from '@muster/host';
 import type { BackupClusterInfo } from '@muster/registry';
 import { findAuthority, LocalEtcd, oldCaNoticeFile, signRestoreNotice } from '@muster/servers';
-import type { OldCaNotice } from '@muster/servers';
+import type { RestoreNoticeWithCertificate } from '@muster/servers';
 import {
   caFingerprintOf,
   createAuthorities,
@@ -122,7 +122,7 @@ async function signWithOldCa(
   old: Authorities,
   holder: Identity,
   notice: RestoreNotice,
-): Promise<OldCaNotice> {
+): Promise<RestoreNoticeWithCertificate> {
   const key = createKey();
   const sender = { ...holder, generation: highestGeneration };
   const { ca, cert } = await issueCertificates(old, sender, { publicKey: publicKeyOf(key) });

@@ -1,6 +1,6 @@
 import { escapeExpansions, oneLineJson, quoteWord } from './unit-builder.ts';
 import type { UnitBuilder } from './unit-builder.ts';
-import { isTrue, refuse, secondsOf, textLike, textOf, valueAt } from './values.ts';
+import { isTrue, refuse, secondsOf, textLike, textOf, composeValueAtPath } from './values.ts';
 import type { ComposeValue } from './values.ts';
 
 const escapes: Record<string, string> = { n: '\n', t: '\t' };
@@ -33,7 +33,7 @@ const variablesByWord = new Map([
   [';', 'COMPOSE_SEMICOLON'],
 ]);
 
-export function addCommand(unit: UnitBuilder, command: ComposeValue): void {
+export function translateServiceCommand(unit: UnitBuilder, command: ComposeValue): void {
   const words = wordsOf(command).map((word) => {
     const text = textOf(word);
     if (word.isSecret) return unit.hide(text);
@@ -54,15 +54,18 @@ export function addEntrypoint(unit: UnitBuilder, entrypoint: ComposeValue): void
 }
 
 export function isHealthCheckOff(check: ComposeValue | undefined): boolean {
-  return isTrue(valueAt(check, 'disable')) || valueAt(check, 'test')?.items?.[0]?.text === 'NONE';
+  return (
+    isTrue(composeValueAtPath(check, 'disable')) ||
+    composeValueAtPath(check, 'test')?.items?.[0]?.text === 'NONE'
+  );
 }
 
 /** Returns the settings of a health check with Compose's defaults. Times are in seconds. */
 export function healthCheckTiming(check: ComposeValue | undefined) {
-  const interval = secondsOf(valueAt(check, 'interval')) || 30;
-  const timeout = Math.max(1, secondsOf(valueAt(check, 'timeout')) || 30);
-  const startPeriod = secondsOf(valueAt(check, 'start_period'));
-  const count = valueAt(check, 'retries');
+  const interval = secondsOf(composeValueAtPath(check, 'interval')) || 30;
+  const timeout = Math.max(1, secondsOf(composeValueAtPath(check, 'timeout')) || 30);
+  const startPeriod = secondsOf(composeValueAtPath(check, 'start_period'));
+  const count = composeValueAtPath(check, 'retries');
   const retries = Number(count && textLike(count, /^\d{1,6}$/, 'a number')) || 3;
   const untilFailure = startPeriod + interval * (retries + 1) + timeout;
   const startLimit = Math.ceil(Math.min(3600, Math.max(30, untilFailure)));

@@ -11,7 +11,7 @@ import {
   refuse,
   textLike,
   textOf,
-  valueAt,
+  composeValueAtPath,
 } from './values.ts';
 import type { ComposeValue } from './values.ts';
 import { parseEnvFile } from './variables.ts';
@@ -75,7 +75,7 @@ export function addSecretFiles(unit: UnitBuilder, kind: 'secrets' | 'configs'): 
   findings.each(itemsOf(unit.get(kind)), (item) => {
     const long = item.entries && findings.fields(item, ['source', 'target', 'uid', 'gid', 'mode']);
     const name = nameOf(long?.source ?? item);
-    const definition = valueAt(top, kind, name);
+    const definition = composeValueAtPath(top, kind, name);
     if (!definition) refuse(item, `${name} is not defined: add it to the top-level "${kind}"`);
     const file = long?.target ? textLike(long.target, /^[\w./@-]+$/, 'a plain path') : name;
     const target = file.replace(/^(?!\/)/, kind === 'secrets' ? '/run/secrets/' : '/');

@@ -1,7 +1,15 @@
 import { isAbsolute, join } from 'node:path';
 import { qualifiedImageName } from '@muster/core';
 import type { UnitBuilder } from './unit-builder.ts';
-import { entriesOf, isNull, isTrue, refuse, textLike, textOf, valueAt } from './values.ts';
+import {
+  entriesOf,
+  isNull,
+  isTrue,
+  refuse,
+  textLike,
+  textOf,
+  composeValueAtPath,
+} from './values.ts';
 import type { ComposeValue } from './values.ts';
 
 /** An image that has to be built on this computer. */
@@ -22,7 +30,9 @@ export type BuildMode = 'build' | 'check' | 'refuse';
 export function addImage(unit: UnitBuilder, mode: BuildMode): ImageBuild | undefined {
   const [image, build, policy] = ['image', 'build', 'pull_policy'].map((key) => unit.get(key));
   const buildsImage = ([, other]: [string, ComposeValue]) =>
-    image && valueAt(other, 'build') && valueAt(other, 'image')?.text === image.text;
+    image &&
+    composeValueAtPath(other, 'build') &&
+    composeValueAtPath(other, 'image')?.text === image.text;
   const service = build ? unit.name : [...unit.project.services].find(buildsImage)?.[0];
   if (service !== undefined) {
     const source = `./muster-images/${service}`;

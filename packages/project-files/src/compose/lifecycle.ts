@@ -1,7 +1,15 @@
 import { healthCheckTiming, isHealthCheckOff } from './commands.ts';
 import type { ComposeProject } from './load-project.ts';
 import type { UnitBuilder } from './unit-builder.ts';
-import { entriesOf, isTrue, itemsOf, refuse, textLike, textOf, valueAt } from './values.ts';
+import {
+  entriesOf,
+  isTrue,
+  itemsOf,
+  refuse,
+  textLike,
+  textOf,
+  composeValueAtPath,
+} from './values.ts';
 import type { ComposeValue } from './values.ts';
 
 const completed = 'service_completed_successfully';
@@ -10,19 +18,25 @@ const startSeconds = 90;
 const activeSeconds = 30;
 
 export function isScaledToZero(service: ComposeValue): boolean {
-  return (valueAt(service, 'deploy', 'replicas') ?? valueAt(service, 'scale'))?.text === '0';
+  return (
+    (composeValueAtPath(service, 'deploy', 'replicas') ?? composeValueAtPath(service, 'scale'))
+      ?.text === '0'
+  );
 }
 
 function dependenciesOf(service: ComposeValue | undefined): Map<string, ComposeValue> {
-  const linked = itemsOf(valueAt(service, 'links')).map(
+  const linked = itemsOf(composeValueAtPath(service, 'links')).map(
     (link) => [textOf(link).replace(/:.*/, ''), { path: link.path, line: link.line }] as const,
   );
-  return new Map<string, ComposeValue>([...linked, ...entriesOf(valueAt(service, 'depends_on'))]);
+  return new Map<string, ComposeValue>([
+    ...linked,
+    ...entriesOf(composeValueAtPath(service, 'depends_on')),
+  ]);
 }
 
 function isAwaited({ project, name }: UnitBuilder, condition: string): boolean {
   return [...project.services.values()].some(
-    (other) => valueAt(other, 'depends_on', name, 'condition')?.text === condition,
+    (other) => composeValueAtPath(other, 'depends_on', name, 'condition')?.text === condition,
   );
 }
 
@@ -83,16 +97,16 @@ export function addDependencies(unit: UnitBuilder): void {
     };
     unit.add(item, 'Unit', { After: `${stem}.service` });
     if (isTrue(fields.restart)) unit.add(item, 'Unit', { PartOf: `${stem}.service` });
-    if (isTrue(valueAt(other, 'x-muster', 'Once'))) {
+    if (isTrue(composeValueAtPath(other, 'x-muster', 'Once'))) {
       if (condition === completed) unit.add(item, 'Unit', { Requires: `${stem}.service` });
       return unit.add(item, 'X-Fleet', { MachineOf: `${stem}.service` });
     }
     // `After=` alone orders only starts that are queued together.
     if (condition !== 'service_healthy')
       return waitFor(`systemctl is-active -q $\${MUSTER_PREFIX}${stem}.service`, activeSeconds);
-    const check = valueAt(other, 'healthcheck');
+    const check = composeValueAtPath(other, 'healthcheck');
     // The export of a built image loses its HEALTHCHECK.
-    if (check ? isHealthCheckOff(check) : valueAt(other, 'build'))
+    if (check ? isHealthCheckOff(check) : composeValueAtPath(other, 'build'))
       refuse(item, `${name} cannot become healthy: give it a "healthcheck"`);
     const inspect = `podman container inspect -f {{.State.Health.Status}} systemd-$\${MUSTER_PREFIX}${stem}`;
     waitFor(`${inspect} | grep -qx healthy`, healthCheckTiming(check).startLimit);

@@ -4,7 +4,15 @@ import type { FileSystemReader } from '../directory/file-tree.ts';
 import { readTextOrReport } from '../directory/read-text.ts';
 import type { ComposeLayer } from './find-layers.ts';
 import { parseComposeYaml } from './parse-yaml.ts';
-import { ComposeFindings, entriesOf, isNull, itemsOf, nameOf, textOf, valueAt } from './values.ts';
+import {
+  ComposeFindings,
+  entriesOf,
+  isNull,
+  itemsOf,
+  nameOf,
+  textOf,
+  composeValueAtPath,
+} from './values.ts';
 import type { ComposeValue } from './values.ts';
 import { interpolate, parseEnvFile } from './variables.ts';
 
@@ -86,7 +94,7 @@ export class ComposeProject {
       return findings.refuse(top, `it has more than ${maxServices} services: divide it`);
     const active = given.length > 0 ? given : (this.lookup('COMPOSE_PROFILES')?.split(',') ?? []);
     findings.each(all, ([name, service]) => {
-      const own = itemsOf(valueAt(service, 'profiles')).map(textOf);
+      const own = itemsOf(composeValueAtPath(service, 'profiles')).map(textOf);
       if (own.length === 0 || active.some((each) => each === '*' || own.includes(each.trim())))
         this.services.set(nameOf(service, name), service);
     });

@@ -3,7 +3,7 @@ import { tryOrNull } from '@muster/core';
 import type { ComposeProject } from './load-project.ts';
 import { quoteWord } from './unit-builder.ts';
 import type { UnitBuilder } from './unit-builder.ts';
-import { isTrue, itemsOf, nameOf, refuse, textLike, textOf, valueAt } from './values.ts';
+import { isTrue, itemsOf, nameOf, refuse, textLike, textOf, composeValueAtPath } from './values.ts';
 import type { ComposeValue } from './values.ts';
 
 export interface Mount {
@@ -131,7 +131,7 @@ function escapeSign(sign: string): string {
 }
 
 function namedVolume(project: ComposeProject, { item, source }: Mount): string {
-  const definition = valueAt(project.top, 'volumes')?.entries?.get(nameOf(item, source));
+  const definition = composeValueAtPath(project.top, 'volumes')?.entries?.get(nameOf(item, source));
   if (!definition) refuse(item, `${source} is not defined: add it to the top-level "volumes"`);
   const keys = ['name', 'driver', 'external', 'labels'] as const;
   const { name, driver, external } = project.findings.fields(definition, keys);

@@ -1,7 +1,16 @@
 import { localDataMounts } from '@muster/core';
 import type { ComposeProject } from './load-project.ts';
 import { UnitBuilder } from './unit-builder.ts';
-import { entriesOf, isTrue, itemsOf, nameOf, refuse, textLike, textOf, valueAt } from './values.ts';
+import {
+  entriesOf,
+  isTrue,
+  itemsOf,
+  nameOf,
+  refuse,
+  textLike,
+  textOf,
+  composeValueAtPath,
+} from './values.ts';
 import type { ComposeValue } from './values.ts';
 
 const addressOf = (value: ComposeValue): string => textLike(value, /^[\da-f.:/]+$/i, 'an address');
@@ -20,7 +29,7 @@ export function addNetworks(unit: UnitBuilder, files: Map<string, UnitBuilder>):
     return unit.add(mode, 'Container', { Network });
   }
   const linked = [...project.services.values()]
-    .flatMap((other) => itemsOf(valueAt(other, 'links')))
+    .flatMap((other) => itemsOf(composeValueAtPath(other, 'links')))
     .filter((link) => textOf(link).startsWith(`${unit.name}:`))
     .map((link) => ({ ...link, text: textOf(link).slice(unit.name.length + 1) }));
   const names = [unit.get('container_name') ?? [], unit.get('hostname') ?? [], linked].flat();
@@ -42,7 +51,7 @@ export function addNetworks(unit: UnitBuilder, files: Map<string, UnitBuilder>):
 
 function buildNetwork(project: ComposeProject, key: string, use: ComposeValue): UnitBuilder {
   const { findings } = project;
-  const definition = valueAt(project.top, 'networks')?.entries?.get(key);
+  const definition = composeValueAtPath(project.top, 'networks')?.entries?.get(key);
   if (!definition && key !== 'default')
     refuse(use, `${key} is not defined: add it to the top-level "networks"`);
   const keys = ['name', 'driver', 'external', 'internal', 'enable_ipv6', 'ipam'] as const;

@@ -11,7 +11,7 @@ import { ComposeProject } from './load-project.ts';
 import type { ComposeInputs } from './load-project.ts';
 import { translateProject } from './translate-project.ts';
 import type { Translation } from './translate-project.ts';
-import { textOf, valueAt } from './values.ts';
+import { textOf, composeValueAtPath } from './values.ts';
 
 export interface ComposeDirectory extends ParsedUnitDirectory {
   readonly project: string;
@@ -39,7 +39,7 @@ export function readComposeDirectory(
     (each) => each.environment,
   )?.environment;
   const translation = translateProject(project, options.buildMode);
-  const written = valueAt(project.top, 'name');
+  const written = composeValueAtPath(project.top, 'name');
   if (written) findings.attempt(() => textOf(written));
   for (const { override: path } of layers)
     if (path !== undefined && !layers.some(({ files }) => files.includes(path)))
@@ -77,7 +77,7 @@ function chooseName(layers: readonly ComposeLayer[], options: ReadOptions) {
   const unnamed = new ComposeProject('', layers, options);
   const given =
     readSettings(unnamed, layers).findLast((each) => each.project)?.project ??
-    valueAt(unnamed.top, 'name')?.text;
+    composeValueAtPath(unnamed.top, 'name')?.text;
   const name = (given ?? basename(resolve(unnamed.folder)))
     .toLowerCase()
     .replaceAll('_', '-')

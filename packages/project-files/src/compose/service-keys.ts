@@ -1,4 +1,4 @@
-import { addCommand, addEntrypoint, addHealthCheck } from './commands.ts';
+import { translateServiceCommand, addEntrypoint, addHealthCheck } from './commands.ts';
 import type { UnitBuilder } from './unit-builder.ts';
 import {
   entriesOf,
@@ -116,7 +116,7 @@ const keysReadElsewhere =
 export const addServiceKeys = mapping({
   ...Object.fromEntries(keysReadElsewhere.split(' ').map((key) => [key, elsewhere])),
   entrypoint: addEntrypoint,
-  command: addCommand,
+  command: translateServiceCommand,
   healthcheck: addHealthCheck,
   user: flag('user'),
   group_add: flag('group-add'),

@@ -2,7 +2,7 @@ import { scryptSync } from 'node:crypto';
 import { composeSecretName, maxCredentialBytes } from '@muster/core';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { ComposeProject } from './load-project.ts';
-import { refuse, valueAt } from './values.ts';
+import { refuse, composeValueAtPath } from './values.ts';
 import type { ComposeValue } from './values.ts';
 
 /** Collects the options of one generated file, and the secrets that they name. */
@@ -23,7 +23,7 @@ export class UnitBuilder {
   }
 
   get(...keys: string[]): ComposeValue | undefined {
-    return valueAt(this.definition, ...keys);
+    return composeValueAtPath(this.definition, ...keys);
   }
 
   /** Every option passes through here, so that no value can begin or swallow another line. */

@@ -128,7 +128,7 @@ export function entriesOf(value: ComposeValue | undefined): ReadonlyMap<string, 
 }
 
 /** Returns the value at a path of keys, unless it is missing or null. */
-export function valueAt(top: ComposeValue | undefined, ...keys: string[]) {
+export function composeValueAtPath(top: ComposeValue | undefined, ...keys: string[]) {
   const value = keys.reduce((above, key) => above?.entries?.get(key), top);
   return value && !isNull(value) ? value : undefined;
 }

@@ -1,7 +1,7 @@
 import { groupBy } from '@muster/core';
 import type { PortClaim } from '@muster/core';
 import { isIpNetwork } from '@muster/core/routes';
-import { addressRules, block, tableScripts, withSet } from '../nftables/script.ts';
+import { addressRules, nftBlock, tableScripts, withSet } from '../nftables/script.ts';
 import type { TablePair } from '../nftables/script.ts';
 
 export type Port = Pick<PortClaim, 'protocol' | 'port' | 'address'>;
@@ -37,14 +37,17 @@ export function firewallScripts({ closed, members, allow }: FirewallRules): Tabl
     ...drops.sort(),
   ];
   return tableScripts(firewallTables, (priority) =>
-    block(`chain ${firewallChain}`, [`type filter hook prerouting priority ${priority}`, ...rules]),
+    nftBlock(`chain ${firewallChain}`, [
+      `type filter hook prerouting priority ${priority}`,
+      ...rules,
+    ]),
   );
 }
 
 /** This script has each kind of rule that needs a module of the kernel, for `nft --check`. */
 export const firewallProbeScript = tableScripts(
   { ordinary: 'muster-probe', owned: 'muster-probe' },
-  () => block('chain probe', ['fib daddr type unicast accept', 'ct direction reply accept']),
+  () => nftBlock('chain probe', ['fib daddr type unicast accept', 'ct direction reply accept']),
 ).owned;
 
 function matchOf({ protocol, address }: Port): string {

@@ -5,7 +5,7 @@ import {
   projectSliceName,
 } from '@muster/core/confinement';
 import type { PortSpan, StoredLimits } from '@muster/core/confinement';
-import { addressRules, block, tableScripts, withSet } from '../nftables/script.ts';
+import { addressRules, nftBlock, tableScripts, withSet } from '../nftables/script.ts';
 import type { TablePair } from '../nftables/script.ts';
 
 export type ProjectNetwork = Pick<StoredLimits, 'project' | 'ports' | 'connect' | 'createdAt'>;
@@ -45,8 +45,8 @@ export function isolationProbeScript(cgroupPrefix: string): string {
     `socket cgroupv2 level 1 "${cgroupPrefix}init.scope" fib daddr type local accept`,
     ...refusalRules(unknownProject),
   ];
-  const body = ['flags owner', counterOf(unknownProject), ...block('chain probe', rules)];
-  return `${block('table inet muster-probe', body).join('\n')}\n`;
+  const body = ['flags owner', counterOf(unknownProject), ...nftBlock('chain probe', rules)];
+  return `${nftBlock('table inet muster-probe', body).join('\n')}\n`;
 }
 
 function tableBody(policy: IsolationPolicy, cgroupPrefix: string, priority: number): string[] {
@@ -58,21 +58,21 @@ function tableBody(policy: IsolationPolicy, cgroupPrefix: string, priority: numb
   const closed = [...policy.projects.filter(isIsolated), { project: unknownProject, ports: [] }];
   return [
     ...closed.map(({ project }) => counterOf(project)),
-    ...block('chain shared', sharedRules(policy)),
+    ...nftBlock('chain shared', sharedRules(policy)),
     ...closed.flatMap(projectChain),
-    ...block('chain confined', [
+    ...nftBlock('chain confined', [
       'meta l4proto != { tcp, udp, udplite, sctp, dccp } accept',
       ...withSet('socket cgroupv2 level 2 vmap', verdicts, ''),
       `goto project-${unknownProject}`,
     ]),
     // Without BPF, as in a container, PID 1 creates the socket of a socket unit in its own cgroup.
-    ...block(
+    ...nftBlock(
       'chain sockets',
       closed.flatMap(({ project, ports }) =>
         withSet('th sport', portList(ports), `goto project-${project}`),
       ),
     ),
-    ...block('chain output', [
+    ...nftBlock('chain output', [
       `type filter hook output priority ${priority}`,
       // Judging only the first packet leaves open connections alone, and needs no tracking.
       'tcp flags & (syn | ack) != syn accept',
@@ -97,7 +97,7 @@ function sharedRules({ projects, addresses }: IsolationPolicy): string[] {
 }
 
 function projectChain({ project, ports, connect = [] }: ProjectNetwork): string[] {
-  return block(`chain project-${project}`, [
+  return nftBlock(`chain project-${project}`, [
     ...withSet('th dport', portList([...ports, ...connect]), 'accept'),
     'jump shared',
     ...refusalRules(project),

@@ -13,7 +13,7 @@ export function tableScripts(
   bodyAt: (priority: number) => readonly string[],
 ): TablePair<string> {
   const table = (name: string, priority: number, ...flags: string[]): string =>
-    block(`table inet ${name}`, [...flags, ...bodyAt(priority)]).join('\n');
+    nftBlock(`table inet ${name}`, [...flags, ...bodyAt(priority)]).join('\n');
   // Flushing the table, unlike deleting it, keeps its counters.
   return {
     ordinary: `add table inet ${ordinary}\nflush table inet ${ordinary}\n${table(ordinary, -150)}\n`,
@@ -40,6 +40,6 @@ export function withSet(match: string, elements: readonly string[], verdict: str
   return elements.length === 0 ? [] : [`${match} { ${elements.join(', ')} } ${verdict}`.trim()];
 }
 
-export function block(head: string, lines: readonly string[]): string[] {
+export function nftBlock(head: string, lines: readonly string[]): string[] {
   return [`${head} {`, ...lines.map((line) => `  ${line}`), '}'];
 }

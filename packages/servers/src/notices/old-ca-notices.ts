@@ -12,18 +12,18 @@ import type { MachineAddress } from './known-machines.ts';
 import { readSignedNotice } from './notice-files.ts';
 
 /** A notice that a replaced CA has signed, and a certificate of that CA with which it is sent. */
-export type OldCaNotice = SignedRestoreNotice & TlsMaterial;
+export type RestoreNoticeWithCertificate = SignedRestoreNotice & TlsMaterial;
 
 interface OldCaNotices {
   /** One for each CA that was replaced on this machine, the latest first. */
-  readonly notices: readonly OldCaNotice[];
+  readonly notices: readonly RestoreNoticeWithCertificate[];
   /** The machines that were reported before the restore. Some may be newer than its backup. */
   readonly machines: readonly MachineAddress[];
 }
 
 /** The file that `--new-keys` leaves on its server. */
 export function oldCaNoticeFile(state: string): StateFile<OldCaNotices> {
-  const read = (f: JsonFields): OldCaNotice => ({
+  const read = (f: JsonFields): RestoreNoticeWithCertificate => ({
     ...readSignedNotice(f),
     ca: f.text('ca'),
     cert: f.text('cert'),
