@@ -54,6 +54,18 @@ test('etcd=large needs an etcd that muster runs, and a musterd that knows it eve
   expect(await outcome('default')).toBe('default');
 });
 
+test('packages need a musterd that keeps them everywhere, and outlast other changes', async () => {
+  fixture.cluster.addMachine(here, null, { recordVersion: 20 });
+  expect((await set({ packages: ['nodejs'] })).status).toBe(409);
+  fixture.cluster.addMachine(here, null, { recordVersion });
+  expect((await set({ packages: ['openssh-server-'] })).status).toBe(400);
+  await set({ packages: ['nodejs', 'g++', 'nodejs'] });
+  await set({ placement: 'pack' });
+  expect(await policy()).toMatchObject({ packages: ['nodejs', 'g++'] });
+  await set({ packages: [] });
+  expect(await policy()).not.toHaveProperty('packages');
+});
+
 test('changes at the same time are not lost', async () => {
   fixture.cluster.beforeWrite = () => {
     fixture.cluster.beforeWrite = () => Promise.resolve();
@@ -70,12 +82,12 @@ test('changes at the same time are not lost', async () => {
 });
 
 test.each([
-  [{}, 'body must have placement, rebalance or etcd'],
+  [{}, 'body must have placement, rebalance, etcd or packages'],
   [{ rebalance: 'always' }, 'rebalance must be one of manual, auto'],
   [{ placement: 'tight' }, 'placement must be one of spread, pack'],
   [
     { placement: 'pack', ttl: 8 },
-    'body has the unknown key "ttl"; known are placement, rebalance, etcd',
+    'body has the unknown key "ttl"; known are placement, rebalance, etcd, packages',
   ],
   [['pack'], 'body must be an object'],
 ])('%j is refused', async (body, message) => {

@@ -16,14 +16,17 @@ export async function writeSchedulerPolicy(
   const message = 'the policy is being changed by others, try again';
   return retryWithSnapshot(writer, message, async (snapshot) => {
     if (patch.etcd === 'large') assertFeatureSupported(snapshot, 'largeEtcd');
-    const { placement, rebalance, etcd } = { ...renderPolicy(snapshot), ...patch };
+    if (patch.packages?.length) assertFeatureSupported(snapshot, 'setupPackages');
+    const { placement, rebalance, etcd, packages = [] } = { ...renderPolicy(snapshot), ...patch };
+    const listed = packages.length > 0 ? { packages: [...new Set(packages)] } : {};
     const policy = {
       placement,
       ...(rebalance === 'auto' ? { rebalance } : {}),
       ...(etcd === 'large' ? { etcd } : {}),
+      ...listed,
       origin,
     };
     const written = await units.policy.write(policy, snapshot.policy?.modRevision ?? 0);
-    return written.type === 'written' ? { placement, rebalance, etcd, origin } : null;
+    return written.type === 'written' ? { placement, rebalance, etcd, ...listed, origin } : null;
   });
 }

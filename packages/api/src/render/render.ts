@@ -386,6 +386,7 @@ export function renderPolicy({ policy }: ClusterSnapshot): SchedulerPolicyBody {
     placement: policy?.placement ?? 'spread',
     rebalance: policy?.rebalance ?? 'manual',
     etcd: policy?.etcd ?? 'default',
+    ...(policy?.packages && { packages: policy.packages }),
     origin: policy?.origin ?? null,
   };
 }

@@ -20,13 +20,23 @@ test("the cluster's policy is shown and changed", async () => {
   expect(JSON.parse(out)).toMatchObject({ placement: 'spread', origin: { by: 'tester@box' } });
 });
 
+test('the packages for setup are set, checked and cleared', async () => {
+  const set = (list: string) => musterctl('cluster', 'set', `packages=${list}`);
+  expect((await set('nodejs,restic')).out).toContain(' packages=nodejs,restic (');
+  expect(await set('git,openssh-server-')).toMatchObject({
+    status: 2,
+    err: expect.stringContaining('must be the name of a Debian package'),
+  });
+  expect((await set('')).out).toBe('placement=spread rebalance=manual (set by tester@box)\n');
+});
+
 test.each(['placement=tight', 'rebalance=always', 'pack', 'placement=', 'ttl=8'])(
   '%s is refused',
   async (pair) => {
     expect(await musterctl('cluster', 'set', pair)).toEqual({
       status: 2,
       out: '',
-      err: `error: "${pair}" is none of placement=spread, placement=pack, rebalance=manual, rebalance=auto, etcd=default, etcd=large, firewall=on, firewall=off, firewall-allow=NETWORK\n`,
+      err: `error: "${pair}" is none of placement=spread, placement=pack, rebalance=manual, rebalance=auto, etcd=default, etcd=large, packages=NAME, firewall=on, firewall=off, firewall-allow=NETWORK\n`,
     });
     expect((await musterctl('cluster')).out).toMatch(/^placement=spread /);
   },

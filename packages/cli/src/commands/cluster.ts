@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { nullIfUnsupported } from '@muster/client';
 import type { SchedulerPolicyBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
+import { isDebianPackageName } from '../args/package-names.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { yesOption } from '../output/confirm.ts';
@@ -30,7 +31,7 @@ export function defineClusterVerb(cluster: Command, context: CommandContext): vo
     .description('change a setting; running units stay where they are')
     .argument(
       '<key=value>',
-      'placement=spread|pack, rebalance=manual|auto, etcd=default|large, firewall=on|off or firewall-allow=NETWORK,…',
+      'placement=spread|pack, rebalance=manual|auto, etcd=default|large, packages=NAME,…, firewall=on|off or firewall-allow=NETWORK,…',
     )
     .addOption(yesOption())
     .addOption(textFormatOption())
@@ -44,10 +45,11 @@ export function defineClusterVerb(cluster: Command, context: CommandContext): vo
     });
 }
 
-function policyLine({ placement, rebalance, etcd, origin }: SchedulerPolicyBody): string {
+function policyLine({ placement, rebalance, etcd, packages, origin }: SchedulerPolicyBody): string {
   const how = origin === null ? 'as nobody has set otherwise' : `set by ${origin.by}`;
   const tuning = etcd === 'large' ? ' etcd=large' : '';
-  return `placement=${placement} rebalance=${rebalance}${tuning} (${how})`;
+  const list = packages === undefined ? '' : ` packages=${packages.join(',')}`;
+  return `placement=${placement} rebalance=${rebalance}${tuning}${list} (${how})`;
 }
 
 type Setting = Partial<Omit<SchedulerPolicyBody, 'origin'>>;
@@ -62,10 +64,21 @@ const settings = new Map<string, Setting>([
   ['etcd=large', { etcd: 'large' }],
 ]);
 
+function readPackages(list: string): string[] {
+  const names = list.match(/[^, ]+/g) ?? [];
+  const wrong = names.find((name) => !isDebianPackageName(name));
+  if (wrong === undefined) return names;
+  throw new UsageError(
+    `${JSON.stringify(wrong)} must be the name of a Debian package, as in packages=nodejs,restic`,
+  );
+}
+
 function readSetting(pair: string): Setting {
+  const list = /^packages=(.*)$/s.exec(pair)?.[1];
+  if (list !== undefined) return { packages: readPackages(list) };
   const setting = settings.get(pair);
   if (setting !== undefined) return setting;
   throw new UsageError(
-    `"${pair}" is none of ${[...settings.keys()].join(', ')}, firewall=on, firewall=off, firewall-allow=NETWORK`,
+    `"${pair}" is none of ${[...settings.keys()].join(', ')}, packages=NAME, firewall=on, firewall=off, firewall-allow=NETWORK`,
   );
 }

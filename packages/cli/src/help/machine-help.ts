@@ -2,10 +2,10 @@
 export const setupHelp = {
   setup: {
     details:
-      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy and nftables, runs init and join, and logs you in. A new cluster gets the firewall and the proxy. Run it again to finish an interrupted run, to add hosts, or to upgrade them. It changes no roles and no settings of a cluster that exists. Unless musterctl comes from npm or a checkout, it needs --package.",
+      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy and nftables, runs init and join, and logs you in. A new cluster gets the firewall and the proxy. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. Roles and other settings of a cluster that exists stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
     examples: [
       ['setup root@a root@b root@c --install nodejs', 'makes a cluster of three servers'],
-      ['setup root@a root@d --install nodejs', 'adds d to the cluster of the server a'],
+      ['setup root@a root@d', 'adds d to the cluster of the server a'],
     ],
   },
   init: {
@@ -255,7 +255,7 @@ export const machineHelp = {
   },
   'cluster set': {
     details:
-      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back. firewall=on closes the ports of units to all but the machines of the cluster and the networks of firewall-allow=, and lists these ports first. The proxy and PublicPorts= stay open.',
+      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back. packages= replaces the list of Debian packages that setup installs on each host, and installs nothing itself. firewall=on closes the ports of units to all but the machines of the cluster and the networks of firewall-allow=, and lists these ports first. The proxy and PublicPorts= stay open.',
     examples: [
       ['cluster set placement=pack', 'fills one machine after the other'],
       ['cluster set placement=spread', 'chooses the least loaded machine again'],

@@ -33,6 +33,8 @@ export interface Policy {
   readonly rebalance?: 'auto';
   /** With `large`, the servers give their etcd the settings for many machines. */
   readonly etcd?: 'large';
+  /** The Debian packages that `musterctl setup` installs on each host. */
+  readonly packages?: readonly string[];
   readonly origin: Origin;
   readonly modRevision: Revision;
 }

@@ -59,6 +59,10 @@ export const schedulerPolicyResponse = namedObject('Policy', {
   etcd: enumOf(['default', 'large'], {
     description: '`large`: the servers give their etcd the settings for many machines.',
   }),
+  packages: optionalList(
+    Type.String(),
+    'The Debian packages that `musterctl setup` installs on each host.',
+  ),
   origin: nullable(origin, { description: 'null: these are the defaults.' }),
 });
 

@@ -184,16 +184,25 @@ export const moveRequest = namedRequest('MoveRequest', {
   ),
 });
 
+/** For apt, a name that ends with a dash asks for a removal. */
+const debianPackage = Type.String({
+  pattern: '^[a-z0-9][a-z0-9+.-]{0,126}[a-z0-9+]$',
+  fault: () => 'must be the name of a Debian package, such as nodejs',
+});
+
 export const schedulerPolicyPatch = strictObject(
   {
     placement: Type.Optional(schedulerPolicyResponse.properties.placement),
     rebalance: Type.Optional(schedulerPolicyResponse.properties.rebalance),
     etcd: Type.Optional(schedulerPolicyResponse.properties.etcd),
+    packages: Type.Optional(
+      boundedRequestArray(debianPackage, { description: 'Replaces the list.' }),
+    ),
   },
   {
     title: 'PolicyPatch',
     minProperties: 1,
-    emptyFault: () => 'must have placement, rebalance or etcd',
+    emptyFault: () => 'must have placement, rebalance, etcd or packages',
   },
 );
 

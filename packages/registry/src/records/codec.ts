@@ -313,6 +313,7 @@ export const { encode: encodePolicy, parse: parsePolicy } = singletonCodec<Polic
   // An unknown value from a later version is treated as absent.
   rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),
   etcd: (f, name) => (f.optionalText(name) === 'large' ? 'large' : undefined),
+  packages: field.optional(field.texts),
   origin: field.origin,
 });
 

@@ -5,6 +5,7 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { messageOf } from '@muster/core';
 import { exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
+import { isDebianPackageName } from '../../args/package-names.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { parseSshDestination } from '../../connection/ssh-arguments.ts';
 import type { SshDestination } from '../../connection/ssh-arguments.ts';
@@ -97,10 +98,8 @@ function addHost(text: string, before: readonly SshDestination[] = []): SshDesti
   throw new InvalidArgumentError('It must be [user@]host[:port].');
 }
 
-/** For apt, a name that ends with a dash asks for a removal. */
 function addPackages(text: string, before: readonly string[] = []): string[] {
   const names = text.split(/[, ]+/);
-  if (names.every((name) => /^[a-z\d][a-z\d+.-]*[a-z\d+]$/.test(name)))
-    return [...before, ...names];
+  if (names.every(isDebianPackageName)) return [...before, ...names];
   throw new InvalidArgumentError('It must be names of Debian packages, such as nodejs,podman.');
 }
