@@ -3,47 +3,18 @@ import { basename, dirname } from 'node:path';
 import { messageOf, publicStatePath, tryOrNull } from '@muster/core';
 import type { CgroupCounters, DiskImage, ExistingDiskImage } from '@muster/core';
 import { runProgram } from '@muster/systemd';
-import { dataShellFunctions, diskImagePrefix } from '../scripts/shell-functions.ts';
+import { diskImageScript } from '../scripts/disk-image-script.ts';
+import type { DiskImageStep } from '../scripts/disk-image-script.ts';
 
 /** This file has a line for each path at which an image was ever mounted for a unit. */
 const mountPointList = '/var/lib/.muster-disks';
-const imageFile = (path: string): string => `${dirname(path)}/${diskImagePrefix}${basename(path)}`;
+/** This must agree with `image_file` in directories.sh. */
+const imageFile = (path: string): string => `${dirname(path)}/.muster-disk-${basename(path)}`;
 /** While this file exists, the image is used at its old size. It contains the reason. */
 const growthErrorFile = (path: string): string => `/run/muster-disk${path.replaceAll('/', ':')}`;
 const readText = (file: string): string | null => tryOrNull(() => readFileSync(file, 'utf8'));
 const isMounted = (path: string): boolean =>
   existsSync(path) && statSync(path).dev !== statSync(dirname(path)).dev;
-
-/** Its arguments are a step, the mount point, the size in bytes, and whether the unit runs. */
-const imageScript = String.raw`${dataShellFunctions}
-step=$1 d=$2 bytes=$3 is_running=$4
-exec 9>/run/muster-disk.lock; flock 9
-case $step in
-  mount)
-    for p in "$(public "$d")" "$(private "$d")"; do
-      [[ $p == "$d" ]] || ! has_image "$p" || fail "its image belongs at $p: leave DynamicUser= as it was"
-      has_image "$d" || is_empty "$p" ||
-        fail "$(readlink -f "$p") already has data: stop the unit, rename the directory, wait until musterctl load succeeds, copy the files back with cp -a, and start the unit"
-    done
-    if ! has_image "$d"; then
-      [[ $is_running == false ]] || fail 'its directory is in use: stop the unit, and start it again'
-      assert_plain "$(public "$d")"; mkdir -p -m 700 /var/lib/private
-      for p in "$(public "$d")" "$(private "$d")"; do if [[ -L $p ]]; then rm "$p"; else detach "$p"; fi; done
-      create_image "$d" "$bytes"
-    fi
-    grep -qsxF "$d" ${mountPointList} || echo "$d" >>${mountPointList} || :
-    attach "$d" ;;
-  grow)
-    device=$(findmnt -nfo SOURCE "$d")
-    blocks=$(dumpe2fs -h "$device" 2>/dev/null | sed -n 's/^Block count: *//p')
-    ((blocks * 4096 < bytes)) || exit 0
-    more=$((bytes - $(image_bytes "$d")))
-    if ((more > 0)); then assert_room "$d" "$more"; fallocate -l "$bytes" "$(image "$d")"; fi
-    losetup -c "$device"; resize2fs "$device" >/dev/null
-    # The kernel clears the new inode tables by punching holes.
-    fallocate -l "$bytes" "$(image "$d")" ;;
-esac
-`;
 
 /**
  * Creates, mounts and enlarges an image. This may be interrupted and repeated.
@@ -53,8 +24,8 @@ export async function mountDiskImage(
   { path, bytes }: DiskImage,
   isRunning: boolean,
 ): Promise<void> {
-  const run = async (step: 'mount' | 'grow'): Promise<void> => {
-    const command = ['bash', '-c', imageScript, 'disk', step, path, `${bytes}`, `${isRunning}`];
+  const run = async (step: DiskImageStep): Promise<void> => {
+    const command = ['bash', '-c', diskImageScript, 'disk', step, path, `${bytes}`, `${isRunning}`];
     const { status, errorText } = await runProgram(command, { timeoutMs: 1_800_000 });
     if (status !== 0) throw new Error(`DiskMax=: ${errorText.trim().replace(/\s+/g, ' ')}`);
   };

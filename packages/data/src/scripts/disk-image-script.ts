@@ -1,0 +1,9 @@
+import directories from './directories.sh';
+import diskImage from './disk-image.sh';
+
+/** The bash script of `DiskMax=`. disk-image.sh describes its arguments. */
+export const diskImageScript = [directories, diskImage].join('\n');
+
+export const diskImageSteps = ['mount', 'grow'] as const;
+
+export type DiskImageStep = (typeof diskImageSteps)[number];
