@@ -20,7 +20,7 @@ import { runProgram } from '../programs/run-program.ts';
 export interface AnalyzeOptions {
   /** The value of `PATH`, for finding `systemd-analyze`. */
   readonly path: string | undefined;
-  /** `systemd-analyze` is killed after this time. There are no findings then. */
+  /** `systemd-analyze` is killed after this time. */
   readonly limitMs: number;
   /** The parent of the temporary directory for the unit files. The default is the system's. */
   readonly directory?: string;
@@ -50,8 +50,8 @@ const filesPerRun = 1_000;
  * Checks unit files with `systemd-analyze verify`. This does not run the programs in them. systemd
  * sees only these files, not the units of this machine, so the findings depend only on its version.
  * @param files - the text of each unit; invalid unit names are skipped
- * @returns the findings of each unit; none if the program is missing or times out
- * @throws if the files cannot be written
+ * @returns the findings of each unit; none if the program is missing
+ * @throws if the files cannot be written, or the program times out or is killed
  */
 export async function analyzeUnits(
   files: ReadonlyMap<string, string>,
@@ -92,12 +92,14 @@ async function analyzeOnce(
     await Promise.all(
       [...files].map(([unit, text]) => writeFile(join(own, unit), asService(withFullPaths(text)))),
     );
-    const { status, stderr } = await runProgram([program, 'verify', '--man=no', ...paths], {
+    const command = [program, 'verify', '--man=no', ...paths];
+    const { status, stderr, errorCode, errorText } = await runProgram(command, {
       env: { ...analyzeEnvironment, PATH: path, SYSTEMD_UNIT_PATH: own },
       cwd: own,
       timeoutMs: limitMs,
     });
-    if (status === null) return new Map();
+    if (errorCode === 'ENOENT') return new Map();
+    if (status === null) throw new Error(errorText);
     const found = [...readSystemdFindings(stderr, files.keys())].map(
       ([unit, findings]) =>
         [unit, withoutNeedlessRefusal(unit, files.get(unit), findings)] as const,

@@ -47,6 +47,13 @@ test('a run that hangs is killed, and there are no findings', async () => {
   expect(await linter.lint(new Map([['a.service', 'a']]))).toEqual(new Map());
 });
 
+test('the files of a run that was killed are checked again', async () => {
+  const linter = await openLinter(`mkdir ${directory}/killed && kill -KILL $$\n${reportFinding}`);
+  const files = new Map([['a.service', 'a']]);
+  expect(await linter.lint(files)).toEqual(new Map());
+  expect(await linter.lint(files)).toEqual(new Map([['a.service', finding]]));
+});
+
 test('files that a killed musterd has left are removed', async () => {
   await mkdir(join(directory, 'muster-verify-old'));
   const linter = await openLinter(reportFinding);
