@@ -1,3 +1,5 @@
+import { json } from 'node:stream/consumers';
+import { ApiProxy } from '../../testing/api-proxy.ts';
 import { m1, m2, simple, useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
 
@@ -124,4 +126,19 @@ describe('status of a template', () => {
       err: '',
     });
   });
+});
+
+test('the waits for old and new instances share one timeout', async () => {
+  await musterctl('start', 'units/web@1', 'units/web@3');
+  const proxy = await ApiProxy.open(cli());
+  const requests: Promise<unknown>[] = [];
+  proxy.before = (call, answer) => {
+    if (call !== 'POST /v1/wait') return;
+    requests.push(json(answer.req));
+    answer.end(`${JSON.stringify({ type: 'end', pending: [] })}\n`);
+  };
+  await proxy.run('scale web@ 2 --yes --timeout 100').finally(() => proxy.close());
+  const [removal, launch] = (await Promise.all(requests)) as { timeoutMs: number }[];
+  expect(removal?.timeoutMs).toBe(100_000);
+  expect(launch?.timeoutMs).toBeLessThan(100_000);
 });

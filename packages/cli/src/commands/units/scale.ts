@@ -101,8 +101,11 @@ async function carryOut(
   const down = splitWaitedAndTriggered(gone, context.programName, () => options.block);
   for (const unit of down.triggered) reporter.triggered(unit, 'destroy');
   const removal = { units: down.waited, afterRevision: destroyed.revision, limitMs };
+  const begunAt = performance.now();
   await waitForUnits(context, reporter, { ...removal, until: 'absent' });
-  const launch = { units: up.waited, afterRevision: started.revision, limitMs };
+  const waitedMs = Math.ceil(performance.now() - begunAt);
+  const leftMs = limitMs && Math.max(1, limitMs - waitedMs);
+  const launch = { units: up.waited, afterRevision: started.revision, limitMs: leftMs };
   const rolling = rollingWaitField(named);
   await waitForUnits(context, reporter, { ...launch, until: 'launched', ...rolling });
   throwOnConflicts([...started.results, ...destroyed.units]);
