@@ -1,4 +1,5 @@
 import { until } from '../../../../registry/src/testing/fixture.ts';
+import { ApiProxy } from '../../testing/api-proxy.ts';
 import { CliCluster, m1, m2 } from '../../testing/cli-cluster.ts';
 
 let cli: CliCluster;
@@ -116,3 +117,19 @@ test('a machine that is taken as it is waits for another version', async () => {
   cli.cluster.addMachine(m1, '10.0.0.1', { system: { ...system, nextVersion: '3' } });
   expect((await cli.musterctl('updates')).out).toContain('it is next');
 });
+
+test.each([`GET /v1/machines/${m1}/drain`, 'GET /v1/updates'])(
+  'a stored setting is a success, even if %s fails afterwards',
+  async (failing) => {
+    cli.cluster.addMachine(m1, '10.0.0.1', { system: { ...system, hasApt: true } });
+    const proxy = await ApiProxy.open(cli);
+    const error = { code: 'internal', message: 'it broke' };
+    proxy.before = (call, answer) => {
+      if (call !== failing) return;
+      answer.writeHead(500, { 'Content-Type': 'application/json' }).end(JSON.stringify({ error }));
+    };
+    const ended = await proxy.run('updates set install=security').finally(() => proxy.close());
+    expect(ended).toMatchObject({ status: 0, err: expect.stringMatching(/is stored.*it broke/) });
+    expect(cli.cluster.store.value('/muster/packages/default')).toContain('security');
+  },
+);

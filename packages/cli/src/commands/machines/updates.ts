@@ -1,11 +1,12 @@
 import type { Command } from 'commander';
-import { parseTimeSpan, parseUpdateWindow } from '@muster/core';
+import { messageOf, parseTimeSpan, parseUpdateWindow } from '@muster/core';
 import type { PackageAction, UpdateGroupPatch } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { assertFreshResponse } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
+import type { Terminal } from '../../output/terminal.ts';
 import { downtimeLines } from '../../updates/downtime-lines.ts';
 import { updateGroupLines, osUpdateStatusLines } from '../../updates/update-lines.ts';
 
@@ -90,8 +91,19 @@ async function act(
   if (output !== 'text') return printData(terminal, output, body);
   terminal.print(`The package update of the group ${group} ${packageActions[action].result}.`);
   if (action !== 'start') return;
-  for (const line of await downtimeLines(client, await client.updates(body.revision), group))
-    terminal.print(line);
+  const all = await readAdvice(terminal, client.updates(body.revision));
+  const downtime = all && (await readAdvice(terminal, downtimeLines(client, all, group)));
+  for (const line of downtime ?? []) terminal.print(line);
+}
+
+/** The change is stored by now, so a read that only explains it must not fail the command. */
+function readAdvice<T>(terminal: Terminal, read: Promise<T>): Promise<T | null> {
+  return read.catch((error: unknown) => {
+    terminal.printError(
+      `warning: the change is stored, but its effects cannot be shown: ${messageOf(error)}`,
+    );
+    return null;
+  });
 }
 
 async function change(
@@ -101,12 +113,15 @@ async function change(
 ): Promise<void> {
   const client = connect();
   const body = await client.setUpdates(group, patch);
-  const all = await client.updates(body.revision);
-  const { groups, machines } = all;
   if (output !== 'text') await printData(terminal, output, body);
-  else {
-    const downtime = patch?.install ? await downtimeLines(client, all, group) : [];
-    terminal.print([...updateGroupLines(group, body.group, all), ...downtime].join('\n'));
+  const all = await readAdvice(terminal, client.updates(body.revision));
+  if (all === null) return;
+  const { groups, machines } = all;
+  if (output === 'text') {
+    terminal.print(updateGroupLines(group, body.group, all).join('\n'));
+    const downtime =
+      patch?.install && (await readAdvice(terminal, downtimeLines(client, all, group)));
+    for (const line of downtime ?? []) terminal.print(line);
   }
   const running = groups.filter(({ paused }) => paused === null).map(({ name }) => name);
   if (patch === null || patch.isPaused === true) {
