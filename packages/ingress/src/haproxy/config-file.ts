@@ -186,6 +186,7 @@ export function renderHaproxyConfig(
       ...trustedConnectionLines(structure.trustedProxies),
       ...ownPaths(structure),
       'acl relayed so_name newest',
+      ...closeAfterRefusedUpload,
       ...(structure.trustedProxies ? forwardedHeaderLines() : []),
       ...routing(hosts, own),
     ]),
@@ -273,6 +274,15 @@ const defaults = [
   'srvtcpka-cnt 3',
   // A client that is turned away must not keep its connection, which another host may need.
   `http-error status 503 content-type text/html string '${unavailablePage}' hdr cache-control no-store hdr retry-after 10 hdr connection close`,
+];
+
+/**
+ * After a response that came before the end of an upload, HAProxy 3.0 sometimes reads the next
+ * request of that connection and never answers it. A small body arrives whole, so it is exempt.
+ */
+const closeAfterRefusedUpload = [
+  'http-request set-var(txn.large_upload) bool(1) if { req.hdr_val(content-length) gt 8192 } || { req.fhdr(transfer-encoding) -m found }',
+  'http-after-response set-header connection close if { var(txn.large_upload) -m found } { status ge 300 }',
 ];
 
 function binds(structure: StaticProxyConfig, site: ProxyMachineSettings): Line[] {

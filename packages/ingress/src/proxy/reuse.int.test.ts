@@ -85,6 +85,23 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(takeRequests().filter(({ method }) => method === 'POST')).toHaveLength(100);
   });
 
+  test.each([
+    [413, { 'content-length': 50_000 }, 'close'],
+    [413, { 'transfer-encoding': 'chunked' }, 'close'],
+    [413, { 'content-length': 100 }, undefined],
+    [200, { 'content-length': 50_000 }, undefined],
+  ])('a %d for an upload with %j has Connection: %s', async (status, headers, connection) => {
+    for (const { server } of programs) {
+      server.on('request', (request: IncomingMessage, response: ServerResponse) => {
+        request.resume().on('end', () => response.writeHead(status, { 'content-length': 0 }).end());
+      });
+    }
+    const upload = entry.request(`${a}hang`, { agent, method: 'POST', headers });
+    upload.end(Buffer.alloc('content-length' in headers ? headers['content-length'] : 100));
+    const [response] = (await once(upload, 'response')) as [IncomingMessage];
+    expect([response.statusCode, response.headers.connection]).toEqual([status, connection]);
+  });
+
   // The upload pauses, because HAProxy 2 loses the 502 if it is writing the body at that moment.
   test('a POST that an instance drops in the middle of its body gets a 502, and arrives once', async () => {
     for (const { server } of programs) {
