@@ -156,6 +156,8 @@ describe.each(labSystems)('network isolation on %s', (system) => {
     await expectVerdicts('db-main', { [`tcp/::1/${own}`]: 'open' });
     await lab.sh(1, 'systemctl kill -s KILL muster-isolation; ! systemctl restart confined.slice');
     await untilText(() => tables(1), 'muster muster-owned');
+    await lab.sh(1, 'nft flush table inet muster');
+    await untilText(() => lab.sh(1, 'nft list chain inet muster output'), /goto confined/);
     expect([await watched(), await pids()]).toEqual(['refused', before]);
   });
 

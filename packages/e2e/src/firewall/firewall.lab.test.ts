@@ -99,10 +99,19 @@ test('a new port is closed before its unit starts', async () => {
 test('the rules outlast a flush and musterd, and firewall-allow= lets a network in', async () => {
   await admin(`cluster set firewall-allow=2001:db8::/64,2001:db8::99`);
   await untilText(async () => (await outside('2001:db8::1')).join(), '8001,8002,8009');
-  await lab.sh(1, 'systemctl stop musterd; nft delete table inet muster-firewall');
-  expect(await outside()).toEqual([8002, 8009, 7450, 7451].filter((port) => port !== 7450));
+  await lab.sh(1, 'systemctl stop musterd; nft flush ruleset');
+  expect(await lab.sh(1, 'nft list tables')).toBe('table inet muster-firewall-owned');
+  // The flush has also removed podman's rules, without which the container's port is closed anyway.
+  await lab.sh(1, 'podman network reload --all');
+  expect(await outside()).toEqual([8002, 8009, 7451]);
   await lab.sh(1, 'systemctl start musterd');
   await untilText(() => lab.sh(1, 'nft list tables'), /muster-firewall$/m);
+});
+
+test('a table that was emptied gets its rules again [nightly]', async () => {
+  await cluster.settled();
+  await lab.sh(1, 'nft flush table inet muster-firewall');
+  await untilText(() => lab.sh(1, 'nft list table inet muster-firewall'), /8001.* drop/);
 });
 
 test('after a boot, the ports are closed before musterd runs, and without etcd [nightly]', async () => {

@@ -50,6 +50,7 @@ function boot(changes: Partial<IsolationFirewall> = {}, isOnHold = false): Isola
       hasProcesses: async () => false,
       startSlices: async () => '',
       load: async (loaded) => void loads.push(loaded),
+      areLoaded: async () => true,
       refusals: async () => new Map(),
       remove: async () => undefined,
       ...changes,
@@ -170,6 +171,7 @@ test('a flushed table and a restarted slice are repaired, and each refusal count
   let [ordinary, slices]: [number | null, string] = [null, '1'];
   const controller = boot({
     startSlices: async () => slices,
+    areLoaded: async () => ordinary !== null,
     refusals: async (table) => {
       const count = table === 'owned' ? 2 : ordinary;
       return count === null ? null : new Map([['shop', count]]);

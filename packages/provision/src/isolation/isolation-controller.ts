@@ -156,8 +156,9 @@ export class IsolationController {
     const wanted = JSON.stringify([policy, slices]);
     if (wanted === this.#loaded) {
       if (clock.monotonic() - this.#listedAt < listingValidMs) return;
-      if (!(await this.#listTables()).includes(false)) return;
-      log.warn({}, 'a table that isolates projects was removed, and is loaded again');
+      await this.#countRefusals();
+      if (await firewall.areLoaded()) return;
+      log.warn({}, 'a table that isolates projects was removed or emptied, and is loaded again');
     }
     this.#loaded = null;
     await firewall.load(policy);
@@ -165,8 +166,8 @@ export class IsolationController {
     this.#listedAt = clock.monotonic();
   }
 
-  /** Returns for each table whether it is loaded, and passes on the refusals since the last call. */
-  async #listTables(): Promise<boolean[]> {
+  /** Passes on the refusals since the last call. */
+  async #countRefusals(): Promise<void> {
     const { firewall, onRefusals, clock } = this.#options;
     const tables = [await firewall.refusals('ordinary'), await firewall.refusals('owned')];
     this.#listedAt = clock.monotonic();
@@ -177,7 +178,6 @@ export class IsolationController {
       onRefusals(project, count < before ? count : count - before);
     }
     this.#counted = tables[0] ?? new Map();
-    return tables.map((table) => table !== null);
   }
 
   #report(problem: string | null): void {

@@ -32,6 +32,8 @@ export interface IsolationFirewall {
   startSlices(projects: readonly string[]): Promise<string>;
   /** Replaces the rules. At least one table is in force throughout. */
   load(policy: IsolationPolicy): Promise<void>;
+  /** Returns whether both tables have their rules. */
+  areLoaded(): Promise<boolean>;
   /** Returns the number of refusals of each project in a table, or null if it is not loaded. */
   refusals(table: keyof typeof isolationTables): Promise<ReadonlyMap<string, number> | null>;
   /** Removes the tables and the service, if there are any. */
@@ -69,6 +71,7 @@ export function openIsolationFirewall(): IsolationFirewall {
     startSlices: (projects) => startSlices(sliceDirectory, projects.map(projectSliceName)),
     load: (policy) =>
       tables.load(isolationScripts(policy, prefix), { [sliceDropInPath]: sliceDropIn }),
+    areLoaded: () => tables.areLoaded(),
     refusals: async (table) => readRefusals(await tables.list('counters', table)),
     remove: async () => {
       if (tables.isInstalled()) await tables.remove(sliceDropInPath);

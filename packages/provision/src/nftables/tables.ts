@@ -16,7 +16,7 @@ interface TablesOptions {
   readonly name: string;
   readonly description: string;
   readonly tables: TablePair<string>;
-  /** A chain that both tables always have. */
+  /** A chain that both tables always have, with at least one rule. */
   readonly chain: string;
 }
 
@@ -77,10 +77,15 @@ export class NftTables {
     return status === 0 ? stdout : null;
   }
 
+  /** `nft flush table` leaves the chains of the ordinary table, so this looks for its rules. */
   async areLoaded(): Promise<boolean> {
     const { tables, chain } = this.#options;
-    const listings = Object.values(tables).map((table) => `list chain inet ${table} ${chain}`);
-    return (await runToEnd(requireNft(), listings.join('; '))).status === 0;
+    const nft = requireNft();
+    const owned = await runToEnd(nft, `list chain inet ${tables.owned} ${chain}`);
+    const ordinary = await runToEnd(nft, '--json', `list chain inet ${tables.ordinary} ${chain}`);
+    if (owned.status !== 0 || ordinary.status !== 0) return false;
+    const { nftables }: { nftables: readonly object[] } = JSON.parse(ordinary.stdout);
+    return nftables.some((entry) => 'rule' in entry);
   }
 
   /** Removes the tables, the service and the given drop-ins. */
