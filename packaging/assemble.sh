@@ -1,7 +1,7 @@
 #!/bin/bash
 # assemble.sh DIR VERSION [MIRROR [debian-etcd]]: `musterctl setup` runs this on a bare Debian machine.
 # DIR has node.tgz, and gets muster.deb. The package has Node.js as a file of its own, because putting
-# the programs into it takes 930 MB of memory. Status 3 means that no mirror has the pinned etcd.
+# the programs into it takes 930 MB of memory. Status 3 means that no source has the pinned etcd.
 # shellcheck disable=SC2034 # tree.sh uses these variables.
 set -euo pipefail
 shopt -s inherit_errexit
@@ -24,16 +24,19 @@ publish() { mv -- "$1" "$WORK/muster.deb"; }
 npm_files() { say "$WORK/node"; }
 add_man_pages() { :; }
 
-# Any mirror will do, because the checksum is pinned.
+# Any source will do, also without TLS, because the checksum is pinned.
 fetch_pinned_etcd() {
-  local version checksum mirror
-  read -r _ version checksum < <(grep "^etcd-$DEBIAN_ARCH " packaging/downloads)
+  local version checksum fallbacks mirror url urls=()
+  read -r _ version checksum fallbacks < <(grep "^etcd-$DEBIAN_ARCH " packaging/downloads)
   if sha256sum --check --status <<<"$checksum  $ETCD" 2>/dev/null; then return; fi
   # shellcheck disable=SC2016
   for mirror in $1 $(apt-get indextargets --format '$(REPO_URI)' | sort -u); do
+    urls+=("${mirror%/}/pool/main/e/etcd/etcd-server_${version}_$DEBIAN_ARCH.deb")
+  done
+  for url in "${urls[@]}" $fallbacks; do
     say "downloading etcd $version"
-    rm -f -- "$ETCD"
-    /usr/lib/apt/apt-helper download-file "${mirror%/}/pool/main/e/etcd/etcd-server_${version}_$DEBIAN_ARCH.deb" \
+    rm -f -- "$ETCD" "$ETCD.FAILED"
+    /usr/lib/apt/apt-helper -o Acquire::Retries=1 download-file "$url" \
       "$ETCD" "SHA256:$checksum" && return
   done
   rm -f -- "$ETCD" "$ETCD.FAILED"

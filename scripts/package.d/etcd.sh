@@ -9,29 +9,42 @@ ETCD_TOOLS=(curl:curl ar:binutils xz:xz-utils)
 
 # Prints the directory with the etcd for the selected architecture.
 etcd_files() {
-  local version checksum
-  read -r _ version checksum < <(grep "^etcd-$DEBIAN_ARCH " "$REPO/packaging/downloads")
+  local version
+  read -r _ version _ < <(grep "^etcd-$DEBIAN_ARCH " "$REPO/packaging/downloads")
   if [[ -n ${PACKAGE_ETCD:-} ]]; then
     supplied_etcd_files
   elif [[ -n ${ETCD_RELEASE:-} ]]; then
     release_etcd_files "$ETCD_RELEASE"
-  elif [[ -d $CACHE/etcd-$version-$DEBIAN_ARCH ]] || fetch_pinned_etcd "$version" "$checksum"; then
+  elif [[ -d $CACHE/etcd-$version-$DEBIAN_ARCH ]] || fetch_pinned_etcd; then
     cached "etcd-$version-$DEBIAN_ARCH" unpack_etcd "$WORK/etcd.deb"
   elif ((ONLY_PINNED)); then
-    die "the mirror no longer has etcd $version: pin a newer one in packaging/downloads, or set PACKAGE_ETCD"
+    die "no source has etcd $version: pin a newer one in packaging/downloads, or set PACKAGE_ETCD"
   else
-    say "warning: the mirror no longer has etcd $version, so the packages get the older one of Debian $ETCD_FALLBACK_RELEASE," \
+    say "warning: no source has etcd $version, so the packages get the older one of Debian $ETCD_FALLBACK_RELEASE," \
       'which has more known security holes. To use another, set PACKAGE_ETCD (packaging/README.md).' >&2
     release_etcd_files "$ETCD_FALLBACK_RELEASE"
   fi
 }
 
-# fetch_pinned_etcd VERSION SHA256: downloads $WORK/etcd.deb. Returns 1 if the mirror does not have it.
-# It is called as a condition, where bash does not exit on errors.
+# Downloads $WORK/etcd.deb from the mirror, or else from the URLs in packaging/downloads. Returns 1 if
+# none has it. Those URLs may well be unreachable, so their errors do not end the build.
 fetch_pinned_etcd() {
-  local url status found
-  url=$(debian_mirror)/pool/main/e/etcd/etcd-server_$1_$DEBIAN_ARCH.deb || exit
-  status=$(http_proxy=$(debian_proxy) curl -qsSL --retry 2 --connect-timeout 30 -o "$WORK/etcd.deb" -w '%{http_code}' "$url") ||
+  local version checksum fallbacks url
+  read -r _ version checksum fallbacks < <(grep "^etcd-$DEBIAN_ARCH " "$REPO/packaging/downloads")
+  url=$(debian_mirror)/pool/main/e/etcd/etcd-server_${version}_$DEBIAN_ARCH.deb || exit
+  if download_etcd "$url" "$checksum"; then return; fi
+  for url in $fallbacks; do
+    say "trying $url" >&2
+    if (download_etcd "$url" "$checksum"); then return; fi
+  done
+  return 1
+}
+
+# download_etcd URL SHA256: downloads $WORK/etcd.deb. Returns 1 if the server does not have it.
+# It is called as a condition, where bash does not exit on errors.
+download_etcd() {
+  local url=$1 status found
+  status=$(http_proxy=$(debian_proxy) curl -qsSL --retry 2 --connect-timeout 30 --speed-time 60 -o "$WORK/etcd.deb" -w '%{http_code}' "$url") ||
     die "cannot download $url"
   if [[ $status == 404 || $status == 410 ]]; then return 1; fi
   [[ $status == 200 ]] || die "cannot download $url: HTTP status $status"

@@ -18,7 +18,10 @@ let top: string;
 let pinned: Buffer;
 let response: { status: number; body?: Buffer };
 const mirror = createServer((request, reply) => {
-  reply.writeHead(request.url === pinnedPath ? response.status : 400).end(response.body);
+  if (request.url === '/archive') reply.writeHead(302, { location: '/archive/file' }).end();
+  else if (request.url === '/archive/file') reply.end(pinned);
+  else if (request.url === '/forged') reply.end('other');
+  else reply.writeHead(request.url === pinnedPath ? response.status : 400).end(response.body);
 });
 
 /** Writes files that pass for the programs of an etcd. Each contains its version. */
@@ -87,6 +90,18 @@ test('if the mirror has dropped it, each build warns and takes that of Debian st
   expect(await chooseEtcd({}, '--pinned')).toMatchObject({ version: null });
   response = { status: 200, body: pinned };
   expect(await chooseEtcd()).toMatchObject({ version: '3.5.30-2' });
+});
+
+test.each([
+  [['broken', 'forged', 'archive'], '3.5.30-2'],
+  [['broken', 'forged'], '3.5.16'],
+])('if the mirror has dropped it, the further sources %j give %s', async (paths, version) => {
+  response = { status: 404 };
+  const { port } = mirror.address() as AddressInfo;
+  const urls = paths.map((path) => `http://127.0.0.1:${port}/${path}`);
+  const pins = join(top, 'packaging/downloads');
+  fs.writeFileSync(pins, `${fs.readFileSync(pins, 'utf8').trim()} ${urls.join(' ')}\n`);
+  expect(await chooseEtcd()).toEqual({ version, stderr: expect.stringContaining('checksum') });
 });
 
 test.each([
