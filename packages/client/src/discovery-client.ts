@@ -8,6 +8,7 @@ import type {
   StickyPinsBody,
   DnsNamesBody,
   CredentialRestartsBody,
+  OrderRetryBody,
   RouteCaBody,
   RoutesBody,
   TimersBody,
@@ -24,6 +25,8 @@ export function discoveryClient({ get, json }: RequestFunctions) {
     names: () => get<DnsNamesBody>('/v1/names'),
     routes: () => get<RoutesBody>('/v1/routes'),
     routeAuthority: () => get<RouteCaBody>('/v1/routes/ca'),
+    retryCertificateOrder: (host: string) =>
+      json<OrderRetryBody>('POST', `/v1/routes/${encodeURIComponent(host)}/retry`),
     traffic: (project?: string) => {
       const query = project === undefined ? '' : `?project=${encodeURIComponent(project)}`;
       return get<TrafficBody>(`/v1/traffic${query}`);

@@ -156,6 +156,7 @@ export type CredentialWrittenBody = BodyOf<typeof discovery.credentialWrittenRes
 export type CredentialValueBody = BodyOf<typeof discovery.credentialValueResponse>;
 export type CredentialRestartsBody = BodyOf<typeof discovery.credentialRestartsResponse>;
 export type RoutesBody = BodyOf<typeof routes.routesResponse>;
+export type OrderRetryBody = BodyOf<typeof routes.orderRetryResponse>;
 export type RouteCaBody = BodyOf<typeof routes.routeCaResponse>;
 export type DataBackupsBody = BodyOf<typeof data.dataBackupsResponse>;
 export type DataRestorePlanBody = BodyOf<typeof data.dataRestorePlanResponse>;

@@ -21,7 +21,7 @@ import type {
   UpdateGroup,
 } from '@muster/core';
 import { StoreUnavailableError, templateOf } from '@muster/core';
-import type { RouteClaimWrite } from '@muster/core/routes';
+import type { RouteClaimWrite, RouteHost } from '@muster/core/routes';
 import { writeWithDomainClaim } from './records/claim-writes.ts';
 import { encodeRollingUpdate, parseRollingUpdate } from './records/rolling-update-codec.ts';
 import {
@@ -45,7 +45,7 @@ import { createRestoreRegistry } from './features/restore-registry.ts';
 import { EtcdCredentialRegistry } from './features/credential-registry.ts';
 import { createAlertRegistry } from './features/notify-registry.ts';
 import { EtcdBundleRegistry } from './features/bundle-registry.ts';
-import { parseRouteCa } from './records/route-codec.ts';
+import { encodeRouteHost, parseRouteCa } from './records/route-codec.ts';
 import { parseUnitState } from './records/state-codec.ts';
 import { encodeMaintenance, encodeUpdateGroup } from './records/maintenance-codec.ts';
 import { encodeRequestedMoves, encodeRebalance } from './records/move-codec.ts';
@@ -122,6 +122,11 @@ export class EtcdUnitRegistry implements UnitRegistry {
     const { identity, keys } = this.#options;
     const stored = (await identity.read([getKey(keys.routeAuthority)])).gets[0]?.keys[0];
     return stored === undefined ? null : parseRouteCa(stored).cert;
+  }
+
+  async writeRoute(route: RouteHost): Promise<UnitWriteResult> {
+    const key = this.#options.keys.route(route.host);
+    return this.#one(recordWrite(key, route.modRevision, route, encodeRouteHost));
   }
 
   async changes(units: readonly string[]): Promise<ReadonlyMap<string, RollingUpdate>> {

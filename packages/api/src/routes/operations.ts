@@ -1,12 +1,18 @@
 import { ApiError } from '@muster/client';
 import { messageOf } from '@muster/core';
 import { routesStatus } from '@muster/core/routes';
-import { routeCaResponse, routesResponse } from '@muster/protocol/schemas/route-responses';
+import {
+  orderRetryResponse,
+  routeCaResponse,
+  routesResponse,
+} from '@muster/protocol/schemas/route-responses';
+import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { peerUnreachableError } from '../http/peers.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
+import { retryCertificateOrder } from './retry-order.ts';
 
 const noAuthority =
   'there is no internal CA yet: it is made when the proxy runs and the first route needs a certificate from it';
@@ -38,6 +44,17 @@ export const ingressRouteOperations: OperationsByPath = {
         if (certificate === null) throw new HttpError(404, 'not-found', noAuthority);
         return { certificate };
       },
+    },
+  },
+  '/v1/routes/{host}/retry': {
+    POST: {
+      summary: "Makes the leader repeat the failed order of a host's certificate now.",
+      description:
+        'The error is `refused` if no order has failed, or while the CA demands a pause.',
+      responses: { 200: orderRetryResponse },
+      errors: ['conflict', 'not-found', 'refused'],
+      handle: (exchange, context) =>
+        retryCertificateOrder(writeContextOf(exchange, context), exchange.params['host'] ?? ''),
     },
   },
 };

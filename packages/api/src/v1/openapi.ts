@@ -7,6 +7,7 @@ import { errorCodes, errorResponse } from '@muster/protocol/schemas/error-codes'
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
+import { routeHostName } from '@muster/protocol/schemas/route-responses';
 import { updateGroupName } from '@muster/protocol/schemas/update-schemas';
 import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -54,6 +55,7 @@ export const pathParameters: Readonly<Record<string, TSchema>> = {
   token: tokenId,
   holder: identityName,
   digest: bundleDigest,
+  host: routeHostName,
 };
 
 export const commonErrors = ['forbidden', 'internal', 'invalid-input', 'machine-refused'] as const;

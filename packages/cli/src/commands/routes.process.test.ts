@@ -70,6 +70,35 @@ test('--ca prints the certificate of the internal CA, once there is one', async 
   expect(await musterctl('routes', '--ca')).toEqual({ status: 0, out: 'CERT\n', err: '' });
 });
 
+describe('--retry', () => {
+  const order = { attempts: 3, nextAt: Date.now() + 3_600_000, problem: 'no A record' };
+  const storedOrder = async () => (await routed.snapshot()).routes.get(shop)?.order;
+
+  test('makes a failed order due, once', async () => {
+    routed.setHost({ order });
+    expect(await musterctl('routes', '--retry', shop.toUpperCase())).toMatchObject({ status: 0 });
+    const due = await storedOrder();
+    expect(due?.attempts).toBe(3);
+    expect(due?.nextAt).toBeLessThanOrEqual(Date.now());
+    expect((await musterctl('routes', '--retry', shop)).err).toContain('has no failed order');
+    expect(await storedOrder()).toEqual(due);
+  });
+
+  test.each([
+    ['a rate limit', shop, { ...order, isLimited: true as const }, 'has asked to wait'],
+    ['a host without an order', shop, undefined, 'has no failed order'],
+    ['an unknown host', 'other.example.com', order, 'no route has the host'],
+    ['a URL', `https://${shop}/`, order, 'no route has the host'],
+  ])('is refused for %s', async (_, host, stored, message) => {
+    routed.setHost({ order: stored });
+    expect(await musterctl('routes', '--retry', host)).toMatchObject({
+      status: 1,
+      err: expect.stringContaining(message),
+    });
+    expect(await storedOrder()).toEqual(stored);
+  });
+});
+
 test('status shows the automatic port of a copy', async () => {
   routed.startShop();
   made.report('shop@0.service', { port: 20_417 });

@@ -4,6 +4,7 @@ import { escapeControls, shortList } from '@muster/core';
 import { formatTraffic, noTraffic, routeKey } from '@muster/core/routes';
 import type { TrafficCounts } from '@muster/core/routes';
 import type { RoutesBody } from '@muster/protocol';
+import { UsageError } from '../args/errors.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { printList, withListOptions } from '../lists/list.ts';
@@ -21,9 +22,25 @@ export function defineRoutesVerb(routes: Command, context: CommandContext): void
         'fields',
       ]),
     )
-    .action((options: ListOptions & { readonly ca?: true }) =>
-      options.ca ? printAuthority(context) : listRoutes(context, options),
-    );
+    .addOption(
+      new Option('--retry <host>', 'repeat the failed order of a certificate now').conflicts([
+        'ca',
+        'output',
+        'fields',
+      ]),
+    )
+    .action((options: ListOptions & { readonly ca?: true; readonly retry?: string }) => {
+      if (options.retry !== undefined) return retryOrder(context, options.retry);
+      return options.ca ? printAuthority(context) : listRoutes(context, options);
+    });
+}
+
+async function retryOrder(context: CommandContext, host: string): Promise<void> {
+  if (host === '') throw new UsageError('--retry needs a host, such as shop.example.com');
+  await context.connect().retryCertificateOrder(host);
+  context.terminal.print(
+    `The certificate of ${host} is ordered again. See the result: ${context.programName} routes`,
+  );
 }
 
 async function printAuthority(context: CommandContext): Promise<void> {

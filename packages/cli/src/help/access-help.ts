@@ -14,6 +14,7 @@ export const namesAndSecretsHelp = {
     examples: [
       ['routes -o wide', 'also lists the address and port of each instance'],
       ['routes --ca', 'prints the CA that clients need for Certificates=internal'],
+      ['routes --retry shop.example.com', 'asks the CA again after you have repaired an error'],
     ],
   },
   credential: {

@@ -9,7 +9,7 @@ import type { StickyPinFields } from '../model/pin.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
-import type { RouteClaimWrite } from '../model/route.ts';
+import type { RouteClaimWrite, RouteHost } from '../model/route.ts';
 import type { Policy } from '../model/cluster.ts';
 import type { PackageUpdates } from '../model/package-updates.ts';
 import type { UpdateGroup } from '../model/update.ts';
@@ -177,6 +177,8 @@ export interface UnitRegistry {
    * Returns null if no host has needed that CA yet.
    */
   routeCaCertificate(): Promise<string | null>;
+  /** Replaces the record of a host, unless it has changed since its `modRevision`. */
+  writeRoute(route: RouteHost): Promise<UnitWriteResult>;
   readonly credentials: CredentialRegistry;
   readonly history: RecordHistory;
   readonly notify: AlertSettingsRegistry;

@@ -138,7 +138,7 @@ function remedyFor({ source, credential, order }: CertificateStatus): string {
   if (source === 'own') return `Replace it: musterctl credential set ${credential} FILE`;
   return order?.problem == null
     ? "The log of the leader's musterd says more: journalctl -u musterd"
-    : 'The leader has to reach the CA, and the CA has to reach port 80 of the entry machines under the name of the host.';
+    : 'The leader has to reach the CA, and the CA has to reach port 80 of the entry machines under the name of the host. After a repair: musterctl routes --retry HOST';
 }
 
 function linesOf(notes: readonly string[]): string {

@@ -65,6 +65,22 @@ test('a broken directive is refused, and a new host gets its certificate all the
   }
 });
 
+test('after a failed order, routes --retry gets the certificate at once [nightly]', async () => {
+  const host = 'news.example.com';
+  const routes = () => lab.sh(1, 'musterctl routes');
+  const blockCa =
+    'table inet ca { chain out { type filter hook output priority 0; tcp dport 14000 reject with tcp reset; }; }';
+  await lab.sh(1, `nft '${blockCa}'`);
+  await lab.sh(
+    1,
+    `cd; printf '[Service]\\nExecStart=node /opt/server.cjs\\nEnvironment=START_MS=0\\nSetCredential=key:none\\n[X-Fleet]\\nPorts=auto\\nRoute=${host}\\n' >news.service
+    musterctl start --no-block news.service`,
+  );
+  await untilText(routes, /next attempt is in 1\d min. The last one has failed/);
+  await lab.sh(1, `nft delete table inet ca; musterctl routes --retry ${host}`);
+  await untilText(routes, /^news.example.com .* acme, /m);
+});
+
 test('no key of a route is in a list, a log or an event, or on a worker without the proxy', async () => {
   const keys = await lab.sh(2, "grep -rhA2 'BEGIN.* PRIVATE KEY' /var/lib/muster-proxy");
   const parts = [...keys.matchAll(/KEY-+\n.*\n(.{20})/g)].map(([, part]) => `-e '${part}'`);

@@ -1,4 +1,5 @@
 import { inspect } from 'node:util';
+import { retryCertificateOrder } from '../../../api/src/routes/retry-order.ts';
 import { CertificateCluster, dayMs, directory } from '../testing/certificate-cluster.ts';
 import { AcmeError } from './issuers.ts';
 
@@ -120,6 +121,20 @@ test('a leader that was replaced without knowing it stores nothing', async () =>
   cluster.setRoute(host);
   await cluster.later();
   expect([cluster.stored(host), cluster.asked.length]).toEqual([undefined, 1]);
+});
+
+test('an order that the API has made due is repeated at once', async () => {
+  cluster.answer = refuse;
+  cluster.setRoute(host);
+  await cluster.later();
+  cluster.answer = () => cluster.certificate(host);
+  const { api, clock } = cluster;
+  const origin = { by: 'admin', at: clock.now() };
+  const { signal } = new AbortController();
+  const retried = retryCertificateOrder({ units: api.units, clock, origin, signal }, host);
+  await cluster.later();
+  await retried;
+  expect([cluster.stored(host)?.source, cluster.asked.length]).toEqual([directory, 2]);
 });
 
 test('a failing host waits ever longer, and delays no other', async () => {

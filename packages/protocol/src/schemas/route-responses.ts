@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { certificateStates, proxyStates } from '@muster/core/routes';
-import { machine, snapshotResponse, time } from './common-responses.ts';
+import { machine, revision, snapshotResponse, time } from './common-responses.ts';
 import {
   enumOf,
   namedObject,
@@ -103,3 +103,7 @@ export const routesResponse = snapshotResponse('Routes', {
 export const routeCaResponse = namedObject('RouteAuthority', {
   certificate: Type.String({ description: 'In PEM.' }),
 });
+
+export const routeHostName = Type.String({ description: 'The host of a route.' });
+
+export const orderRetryResponse = namedObject('CertificateOrderRetried', { revision });

@@ -97,6 +97,7 @@ export class PlacedCluster {
         return units.cluster();
       },
       routeCaCertificate: () => units.routeCaCertificate(),
+      writeRoute: (route) => units.writeRoute(route),
       history: units.history,
       projects: units.projects,
       policy: {
