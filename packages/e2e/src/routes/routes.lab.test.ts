@@ -23,7 +23,11 @@ let pebbleRoot: string;
 beforeAll(async () => {
   const pebble = new Pebble(outside);
   const env = { ...pebble.trust.env, MUSTER_AGENT_OFFLINE: '10s' };
-  const cluster = await Cluster.up(3, { servers: 1, system: 'trixie', ...pebble.trust, env }, lab);
+  const cluster = await Cluster.up(
+    3,
+    { servers: 1, system: 'trixie', netAdmin: true, ...pebble.trust, env },
+    lab,
+  );
   pebbleRoot = await pebble.start(cluster, publicHost, 90 * 86_400);
   site = new Site(cluster, outside, {
     entries,
