@@ -63,7 +63,8 @@ function isOwnBundleLine(option: UnitOption): boolean {
 }
 
 /**
- * Gives the sources of a file other bundles, in their order, and records the bundles that they had.
+ * Replaces the digest in each bundle line of a unit file by the one at the same index of `digests`.
+ * An added line keeps each original digest.
  */
 export function withMergedBundles(file: UnitFile, digests: readonly Digest[]): UnitFile {
   const lines = file.options.filter(isBundleOption);

@@ -63,7 +63,10 @@ export interface PackageReport {
 export interface Canary {
   readonly machine: string;
   readonly packages: PackageVersions;
-  /** The units that were failing before the installation, and templates whose instances all were. */
+  /**
+   * The units that were already failing before the installation, so that the update is not blamed.
+   * A template is listed if all of its instances were failing.
+   */
   readonly excused: readonly string[];
   /** Present once the machine has rebooted and passed its check. */
   readonly soak?: {

@@ -64,7 +64,8 @@ interface Found {
 
 /**
  * Rejoins a cluster that accepts this machine's certificates. The caller starts musterd afterwards.
- * The trusted store is recorded last, so an interrupted run is evaluated again like the first.
+ * The identity of the cluster's etcd is saved in the last step, so that the command starts over
+ * if it was interrupted.
  * @returns null if the machine was already up to date
  */
 export async function rejoin(

@@ -18,7 +18,8 @@ export function withPermittedRoutes(
   const named = new Set(routeHostRefsOf(snapshot, name).map(routeKey));
   // Keep stored routes as placeholders: a new file without them may fail and be rolled back.
   const awaited = new Map(before.map((route) => [routeKey(route), { ...route, port: autoPort }]));
-  // Keep hosts that the unit already has: in an adoption, unit and host change owner separately.
+  // When a project adopts a unit, the unit and its host names change their owner in separate
+  // writes. The unit keeps the host names that it already serves, so that its routes have no gap.
   const isGranted = ({ host }: Route): boolean =>
     before.some((route) => route.host === host) || mayGetHost(snapshot, name, host);
   return addresses.map(({ routes: own = [], isFailing, ...address }) => {
