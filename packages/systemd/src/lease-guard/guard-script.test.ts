@@ -10,6 +10,7 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { leaseGuardUnitName } from '../files/lease-binding.ts';
 import leaseGuardScript from './lease-guard.sh';
 
 let directory: string;
@@ -83,5 +84,9 @@ test('the guard calls systemctl twice, however many units there are', () => {
 
 test('the guard ends at once if no unit is lease-bound', () => {
   const { calls } = run('end', ':');
-  expect(calls).toBe('show --property=BoundBy --value muster-lease.service\n');
+  expect(calls).toBe(`show --property=BoundBy --value ${leaseGuardUnitName}\n`);
+});
+
+test('an unknown step fails', () => {
+  expect(() => run('chek', ':')).toThrow('unknown step: chek');
 });

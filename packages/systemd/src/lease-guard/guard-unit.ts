@@ -7,7 +7,7 @@ import { escapeSpecifiers } from '../files/lease-binding.ts';
 export function leaseGuardUnitText(directory: string, systemctl: readonly string[]): string {
   const script = quote(`${directory}/lease-guard`);
   const args = [directory, ...systemctl].map(quote).join(' ');
-  const run = (verb: string): string => `/bin/sh ${script} ${verb} ${args}`;
+  const run = (step: 'check' | 'watch' | 'end'): string => `/bin/sh ${script} ${step} ${args}`;
   return `# Written by muster: units with OnPartition=stop end with this one.
 [Unit]
 Description=muster: stops units with OnPartition=stop when this machine has lost its lease

@@ -1,84 +1,138 @@
-# Arguments: check, watch or end; musterd's directory; the command that calls systemctl.
-verb=$1 directory=$2
+# shellcheck shell=sh
+# The lease guard, muster-lease.service. When it ends, systemd stops the units that are bound to it.
+# It is written in POSIX sh, so that it works when musterd hangs, has ended or cannot start.
+# Arguments: the step; musterd's directory; the command that calls systemctl.
+#
+# The file "lease" contains two times of the boot clock (/proc/uptime, which counts suspend) in
+# hundredths of a second. At the first one the script ends, and at the second one it kills the
+# units that are still up. As long as the machine has its lease, musterd writes later times.
+# The file "ending" exists from the decision to end until the next guard starts.
+#
+# read_lease and is_past set variables instead of printing, because a command substitution needs a
+# new process, which can be slow or fail on an overloaded machine.
+
+readonly STEP="$1" DIRECTORY="$2"
 shift 2
-systemctl=$*
+readonly SYSTEMCTL="$*"
+readonly UP_STATES='active activating reloading refreshing'
 set -f
 PATH=$PATH:/usr/bin:/bin:/run/current-system/sw/bin
 
+# Sets stop_at and kill_at. Without a lease, both are in the past.
 read_lease() {
-  stop=0 kill=0
-  if [ -r "$directory/lease" ]; then read -r stop kill <"$directory/lease"; fi
+  stop_at=0
+  kill_at=0
+  if [ -r "$DIRECTORY/lease" ]; then
+    read -r stop_at kill_at <"$DIRECTORY/lease"
+  fi
 }
 
-# Succeeds if the time $1 has come. Sets left to the remaining time.
+# Succeeds if the time $1 has come. Sets time_left.
 is_past() {
-  read -r up _ </proc/uptime
-  up=${up%.*}${up#*.}
-  left=$(($1 - ${up#${up%%[!0]*}}))
-  [ "$left" -le 0 ]
+  read -r uptime _ </proc/uptime
+  now=${uptime%.*}${uptime#*.}
+  # A number with a leading zero would be read as octal.
+  leading_zeros=${now%%[!0]*}
+  now=${now#"$leading_zeros"}
+  time_left=$(($1 - now))
+  [ "$time_left" -le 0 ]
 }
 
-# Sleeps until left is over, but for one second at most: the lease may be renewed meanwhile, and
+# Sleeps for $1 hundredths, but for one second at most: the lease may be renewed meanwhile, and
 # sleep does not count the time in which the machine is suspended.
-nap() {
-  if [ "$left" -ge 100 ]; then sleep 1; else sleep "0.$((left / 10))$((left % 10))"; fi
+sleep_briefly() {
+  if [ "$1" -ge 100 ]; then
+    sleep 1
+  else
+    sleep "0.$(($1 / 10))$(($1 % 10))"
+  fi
+}
+
+# Succeeds if the list $1, which is separated by spaces, has the word $2.
+contains() {
+  case " $1 " in
+    *" $2 "*) return 0 ;;
+    *) return 1 ;;
+  esac
 }
 
 # Prints the units that are bound to this one and are in one of the states $1. Fails if systemctl
 # does.
-bound_in() {
+list_bound_units() {
   states=$1
-  listed=$($systemctl show --property=BoundBy --value muster-lease.service) || return 1
+  quoted_names=$($SYSTEMCTL show --property=BoundBy --value muster-lease.service) || return 1
   # systemctl quotes the names for a shell.
-  eval "set -- $listed"
+  eval "set -- $quoted_names"
   [ $# -gt 0 ] || return 0
   bound=" $* "
   # One list is faster than a call for each unit, which takes systemd 3 ms.
-  loaded=$($systemctl list-units --all --plain --no-legend --full --no-pager) || return 1
+  loaded=$($SYSTEMCTL list-units --all --plain --no-legend --full --no-pager) || return 1
   printf '%s\n' "$loaded" | while read -r unit _ state _; do
-    case " $states " in *" $state "*) ;; *) continue ;; esac
-    case $bound in *" $unit "*) printf '%s\n' "$unit" ;; esac
+    contains "$states" "$state" || continue
+    # This list can have thousands of names, so it is not copied into a function's argument.
+    case $bound in
+      *" $unit "*) printf '%s\n' "$unit" ;;
+    esac
   done
 }
 
-case $verb in
-  check)
-    read_lease
-    if is_past "$stop"; then
-      echo 'This machine has no lease now: units with OnPartition=stop are not started.'
-      exit 1
+kill_units() {
+  [ $# -gt 0 ] || return 0
+  printf 'Killed, for it has not ended in time: %s\n' "$@"
+  $SYSTEMCTL kill --signal=KILL -- "$@"
+}
+
+step_check() {
+  read_lease
+  if is_past "$stop_at"; then
+    echo 'This machine has no lease now: units with OnPartition=stop are not started.'
+    exit 1
+  fi
+  rm -f "$DIRECTORY/ending" || true
+}
+
+step_watch() {
+  while read_lease && ! is_past "$stop_at"; do
+    sleep_briefly "$time_left"
+  done
+  printf '' >"$DIRECTORY/ending"
+  echo 'The lease of this machine has not been renewed: units with OnPartition=stop are stopped.'
+  list_bound_units "$UP_STATES" | while read -r unit; do
+    printf '' >"$DIRECTORY/fenced/$unit"
+  done
+}
+
+step_end() {
+  units=''
+  failures=0
+  while true; do
+    # Without an answer, units may still be up.
+    if answer=$(list_bound_units "$UP_STATES deactivating"); then
+      units=$answer
+      failures=0
+      [ -n "$units" ] || exit 0
+    else
+      failures=$((failures + 1))
+      # If systemd never answers, this gives up, so that the machine can shut down.
+      [ "$failures" -lt 100 ] || exit 1
     fi
-    rm -f "$directory/ending" || true
-    ;;
-  watch)
-    while read_lease && ! is_past "$stop"; do nap; done
-    printf '' >"$directory/ending"
-    echo 'The lease of this machine has not been renewed: units with OnPartition=stop are stopped.'
-    bound_in 'active activating reloading refreshing' | while read -r unit; do
-      printf '' >"$directory/fenced/$unit"
-    done
-    ;;
-  end)
-    units='' failures=0
-    while :; do
-      # Without an answer, units may still be up.
-      if answer=$(bound_in 'active activating reloading refreshing deactivating'); then
-        units=$answer failures=0
-        [ -n "$units" ] || exit 0
-      else
-        failures=$((failures + 1))
-        # If systemd never answers, this gives up, so that the machine can shut down.
-        [ "$failures" -lt 100 ] || exit 1
-      fi
-      read_lease
-      if is_past "$kill"; then
-        left=10
-        if [ -n "$units" ]; then
-          printf 'Killed, for it has not ended in time: %s\n' $units
-          $systemctl kill --signal=KILL -- $units
-        fi
-      fi
-      nap
-    done
+    read_lease
+    if is_past "$kill_at"; then
+      # shellcheck disable=SC2086 # Each name becomes an argument.
+      kill_units $units
+      sleep_briefly 10
+    else
+      sleep_briefly "$time_left"
+    fi
+  done
+}
+
+case $STEP in
+  check) step_check ;;
+  watch) step_watch ;;
+  end) step_end ;;
+  *)
+    echo "unknown step: $STEP" >&2
+    exit 1
     ;;
 esac
