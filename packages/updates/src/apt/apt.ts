@@ -6,7 +6,7 @@ import { readFileIfPresent } from '@muster/host';
 import type { Environment } from '@muster/host';
 import { runProgram } from '@muster/systemd';
 import { toShortLine } from '../short-line.ts';
-import { aptScript } from './apt-script.ts';
+import aptScript from './apt.sh';
 
 /** A machine's package manager. Its work goes on while musterd restarts. */
 export interface PackageManager {
@@ -38,7 +38,7 @@ export function hasApt(): boolean {
   return existsSync('/usr/bin/apt-get');
 }
 
-/** Runs `aptScript` in transient units, and reads its results. */
+/** Runs apt.sh in transient units, and reads its results. */
 export class Apt implements PackageManager {
   readonly #options: Required<AptOptions>;
 

@@ -1,0 +1,246 @@
+# shellcheck shell=dash
+# The script of muster-freeze.service and muster-install.service. It must not be a child of musterd,
+# because muster's own package restarts musterd, which would kill dpkg.
+# Arguments: the step; the id of the freeze; the step's argument; the directory of the copy; the
+# directory of the logs.
+#
+# It keeps a private copy of apt's sources, lists and cache, so that an installation needs no
+# network and gets the frozen versions even if the archive has dropped them. Its results are these
+# files beside that copy:
+# - frozen: the id of the freeze, once "plan" and "kept-back" are complete.
+# - plan: lines of NAME OLD NEW ORIGIN. OLD is "-" for a new package.
+# - versions: what was installed at the freeze, or after the installation.
+# - begun: dpkg may have run.
+# - installed: the boot id in which dpkg has succeeded.
+# - failing, security: their times say since when downloads fail and security updates wait.
+set -eu
+
+readonly STEP="$1" FREEZE_ID="$2" ARGUMENT="$3" DIRECTORY="$4" LOGS="$5"
+readonly LOG="$LOGS/$STEP-$FREEZE_ID.log"
+
+export LC_ALL=C DEBIAN_FRONTEND=noninteractive UCF_FORCE_CONFFOLD=1
+export NEEDRESTART_SUSPEND=1 APT_LISTCHANGES_FRONTEND=none APT_LISTBUGS_FRONTEND=none
+
+# musterd looks in the log for lines that begin like apt's errors.
+fail() {
+  echo "E: $*" >&2
+  exit 1
+}
+
+# Runs a command in the directory of the copy. Its output goes to the log, and at the end to the
+# journal, which is kept open as descriptor 3.
+run_logged() {
+  rm -f "$LOGS"/*.log
+  exec 3>&1 >"$LOG" 2>&1 </dev/null
+  trap 'cat "$LOG" >&3' EXIT
+  # Lists of packages are split into words, and are no patterns.
+  set -f
+  mkdir -p "$DIRECTORY/lists/partial" "$DIRECTORY/archives/partial"
+  cd "$DIRECTORY"
+  "$@"
+}
+
+# Creates an empty file. One that exists keeps its time.
+create_once() {
+  [ -e "$1" ] || touch "$1"
+}
+
+# The file appears only when everything that was written before it is on disk.
+write_result() {
+  local file="$1" text="$2"
+  echo "$text" >"$file.new"
+  sync -f .
+  mv "$file.new" "$file"
+}
+
+apt_get() {
+  apt-get -q -y \
+    -o Dir::State::Lists="$DIRECTORY/lists" \
+    -o Dir::Cache::Archives="$DIRECTORY/archives" \
+    -o Dir::Cache::PkgCache= \
+    -o Dir::Cache::SrcPkgCache= \
+    -o Dir::Etc::SourceList="$DIRECTORY/sources.list" \
+    -o Dir::Etc::SourceParts="$DIRECTORY/sources.list.d" \
+    -o APT::Get::Never-Include-Phased-Updates=true \
+    -o APT::Get::AutomaticRemove=false \
+    -o DPkg::Lock::Timeout=600 \
+    -o Dpkg::Use-Pty=0 \
+    -o Dpkg::Options::=--force-confdef \
+    -o Dpkg::Options::=--force-confold \
+    "$@" 3>&-
+}
+
+# This is for commands that change only the private copy. An interrupted dpkg does not hinder them.
+apt_get_unlocked() {
+  apt_get -o Debug::NoLocking=true "$@"
+}
+
+# Prints the plan of an apt-get command. A package that only has to be configured has OLD = NEW.
+simulate() {
+  local output
+  output=$(apt_get -s "$@")
+  printf '%s\n' "$output" | awk '
+    $1 == "Inst" {
+      seen[$2]
+      upgrade = $3 ~ /^\[/
+      old = upgrade ? substr($3, 2, length($3) - 2) : "-"
+      print $2, old, substr($(3 + upgrade), 2), (/\(.*-security[ ,]/ ? "security" : "other")
+    }
+    $1 == "Conf" && !($2 in seen) { print $2, substr($3, 2), substr($3, 2), "other" }
+  ' | sort -u
+}
+
+# New dependencies are left to apt, which then marks them as automatically installed.
+plan_to_arguments() {
+  awk '$2 != "-" { print $1 "=" $3 }'
+}
+
+list_versions() {
+  dpkg-query -W -f '${db:Status-Status} ${Package} ${Architecture} ${Version}\n' | awk '
+    $1 != "config-files" && $1 != "not-installed" {
+      print $2, $4
+      print $2 ":" $3, $4
+    }
+  '
+}
+
+copy_sources() {
+  local list parts
+  eval "$(apt-config shell list Dir::Etc::SourceList/f parts Dir::Etc::SourceParts/d)"
+  if [ -e "$list" ]; then
+    cp -L "$list" sources.list
+  fi
+  if [ -e "$parts" ]; then
+    cp -rL "$parts" sources.list.d
+  else
+    mkdir sources.list.d
+  fi
+  # apt would leave the packages of a file: source where they are, so that they were not frozen.
+  find . -path './sources.list*' -type f -exec sed -i -E 's,([[:space:]])file:/,\1copy:/,g' {} +
+}
+
+has_security_source() {
+  [ -n "$(find lists -maxdepth 1 -name '*-security*Release')" ]
+}
+
+# Writes the files "wanted" and "kept-back". Takes a pattern for ORIGIN, and options for apt-get.
+select_updates() {
+  local origin="$1"
+  shift
+  simulate "$@" --fix-broken upgrade --with-new-pkgs >all
+  awk -v origin="$origin" '$4 ~ origin' all >wanted
+  simulate "$@" --fix-broken --ignore-hold --allow-change-held-packages dist-upgrade >all || : >all
+  awk -v origin="$origin" '
+    FILENAME == "wanted" { wanted[$1]; next }
+    $4 ~ origin && $2 != "-" && !($1 in wanted) { print $1, $4 }
+  ' wanted all >kept-back
+}
+
+# Takes "all" or "security".
+step_freeze() {
+  local scope="$1"
+  rm -rf frozen begun installed sources.list sources.list.d
+  create_once failing
+  command -v apt-get >/dev/null || fail 'this system has no apt'
+  copy_sources
+  apt_get_unlocked --error-on=any update
+  apt_get_unlocked autoclean
+  if [ "$scope" = all ]; then
+    select_updates .
+  else
+    has_security_source || fail 'install=security needs a source whose suite ends in -security'
+    # Without the preference, a later version from another source would hide a security update.
+    select_updates security -t '/-security$/'
+  fi
+  # shellcheck disable=SC2046 # Each package becomes an argument.
+  set -- install --only-upgrade --no-remove --fix-broken $(plan_to_arguments <wanted)
+  apt_get_unlocked --download-only "$@"
+  simulate "$@" >plan
+  list_versions >versions
+  if grep -q ' security$' plan kept-back; then
+    create_once security
+  else
+    rm -f security
+  fi
+  write_result frozen "$FREEZE_ID"
+  rm failing
+  sync -f .
+}
+
+package_state() {
+  dpkg-query -W -f '${db:Status-Want} ${db:Status-Status} ${Version}\n' "$1" 2>/dev/null | head -n 1
+}
+
+# Prints the plan without what was held, removed or upgraded by hand since the freeze.
+list_pending() {
+  local name old new state
+  while read -r name old new _; do
+    [ "$old" != - ] || continue
+    state=$(package_state "$name")
+    case $state in
+      'install installed '*) dpkg --compare-versions "${state##* }" lt "$new" || continue ;;
+      'install config-files '* | 'install not-installed '*) continue ;;
+      'install '*) ;;
+      *) continue ;;
+    esac
+    echo "$name $old $new"
+  done <plan
+}
+
+# apt never offers to remove the kernel that runs, or the newest one.
+remove_old_kernels() {
+  local kernels
+  kernels=$(apt_get -s autoremove | awk '$1 == "Remv" && $2 ~ /^linux-.*[0-9]\.[0-9]/ { print $2 }')
+  if [ -n "$kernels" ]; then
+    # shellcheck disable=SC2086 # Each package becomes an argument.
+    apt_get --no-download purge $kernels
+  fi
+}
+
+# Fails if this apt-get command would install a version that is not in the plan.
+assert_only_frozen() {
+  local changes extra
+  changes=$(simulate "$@")
+  extra=$(printf '%s\n' "$changes" | awk '
+    FILENAME == "plan" { planned[$1, $3]; next }
+    $2 != $3 && !(($1, $3) in planned) { printf " %s", $1 }
+  ' plan -)
+  [ -z "$extra" ] || fail "these packages are needed now, but were not frozen:$extra"
+}
+
+assert_all_installed() {
+  local left
+  left=$(
+    list_pending
+    dpkg --audit
+  )
+  # shellcheck disable=SC2086 # This joins the lines.
+  [ -z "$left" ] || fail 'not installed:' $left
+}
+
+step_install() {
+  local boot_id="$1"
+  [ "$(cat frozen)" = "$FREEZE_ID" ] || fail 'the packages of this freeze are gone'
+  touch begun
+  sync -f .
+  # apt refuses to work after an interrupted dpkg. What this cannot configure, apt replaces below.
+  dpkg --force-confdef --force-confold --configure -a 3>&- || true
+  remove_old_kernels || true
+  # shellcheck disable=SC2046 # Each package becomes an argument.
+  set -- install --only-upgrade --no-remove --no-download --fix-broken \
+    $(list_pending | plan_to_arguments)
+  assert_only_frozen "$@"
+  apt_get "$@"
+  assert_all_installed
+  apt_get clean
+  list_versions >versions
+  grep -q ' security$' kept-back || rm -f security
+  write_result installed "$boot_id"
+  sync -f .
+}
+
+case $STEP in
+  freeze) run_logged step_freeze "$ARGUMENT" ;;
+  install) run_logged step_install "$ARGUMENT" ;;
+  *) fail "unknown step: $STEP" ;;
+esac
