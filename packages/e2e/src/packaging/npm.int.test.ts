@@ -1,5 +1,6 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { dirname } from 'node:path';
 import { builds, repository, sh, version } from '@muster/lab/packages';
 import { deadLinksBelow } from './shipped-manual.ts';
 
@@ -44,7 +45,7 @@ test.each([
 });
 
 // These download all dependencies several times, which is too slow for `npm run test:lab`.
-for (const major of builds === undefined ? [] : [10, 11]) {
+for (const major of builds === undefined ? [] : [10, 11, 12]) {
   describe(`npm ${major}`, () => {
     const trust = 'NODE_EXTRA_CA_CERTS=$TEST_CA_CERTS';
     let npm: string;
@@ -53,7 +54,9 @@ for (const major of builds === undefined ? [] : [10, 11]) {
         `${trust} npm install --prefix tool npm@${major}; git clone -q '${repository}' clone`,
         scratch,
       );
-      npm = `${trust} PATH=${scratch}/tool/node_modules/.bin:$PATH npm`;
+      // npm 12 does not run on Node.js 20.
+      const node = major < 12 ? dirname(process.execPath) : await sh('scripts/package --node');
+      npm = `${trust} PATH=${scratch}/tool/node_modules/.bin:${node}:$PATH npm`;
     });
 
     test('installs what `npm pack` makes of a fresh clone', async () => {
@@ -62,15 +65,19 @@ for (const major of builds === undefined ? [] : [10, 11]) {
       expect(await installed()).toBe(complete);
     });
 
-    test('installs from a git URL, and upgrades from it', async () => {
-      await install(npm, `git+file://${scratch}/clone`);
-      expect(await installed()).toBe(complete);
-      // Over an installed version npm 10 fails with ENOTEMPTY, before it runs any script.
-      if (major === 10) await sh(`${npm} uninstall -g --prefix ${scratch}/prefix muster`, scratch);
-      await install(npm, `git+file://${scratch}/clone`);
-      await sh('rm -rf clone', scratch);
-      expect(await installed()).toBe(complete);
-    });
+    // npm 12 refuses git URLs by default.
+    if (major < 12) {
+      test('installs from a git URL, and upgrades from it', async () => {
+        await install(npm, `git+file://${scratch}/clone`);
+        expect(await installed()).toBe(complete);
+        // Over an installed version npm 10 fails with ENOTEMPTY, before it runs any script.
+        if (major === 10)
+          await sh(`${npm} uninstall -g --prefix ${scratch}/prefix muster`, scratch);
+        await install(npm, `git+file://${scratch}/clone`);
+        await sh('rm -rf clone', scratch);
+        expect(await installed()).toBe(complete);
+      });
+    }
 
     test('does not build when it installs the dependencies of a checkout', async () => {
       await sh(`${npm} install`, `${scratch}/clone`);
