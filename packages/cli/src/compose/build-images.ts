@@ -22,6 +22,10 @@ export async function buildImages(
     throw new CommandFailedError(
       '"build" needs podman or docker on this computer: install or start one',
     );
+  if (program === 'docker' && spawnSync(program, ['buildx', 'version']).status !== 0)
+    throw new CommandFailedError(
+      '"build" needs the buildx plugin of Docker: install docker-buildx or docker-buildx-plugin',
+    );
   const top = mkdtempSync(join(tmpdir(), 'muster-images-'));
   process.once('exit', () => rmSync(top, { recursive: true, force: true }));
   for (const { service, source, flags, context: cwd, ...build } of builds) {

@@ -1,3 +1,6 @@
+import { constants, gunzipSync } from 'node:zlib';
+import { tryOrNull } from '@muster/core';
+
 /** Larger files are not scanned. No private key with its chain, or LFS pointer, is that big. */
 export const maxSecretScanBytes = 64 * 1024;
 
@@ -9,6 +12,9 @@ const exampleName = /\.(?:example|sample|template|dist|defaults|schema)$/;
 const privateKey =
   /^[ \t]*-----BEGIN [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----\s+(?:[\w-]+: .*[\r\n]\s*)*[A-Za-z0-9+/]{40}/m;
 const keyMark = Buffer.from('PRIVATE KEY');
+/** Matches a literal password, but no variable, command or placeholder. */
+const resticPassword = /^\uFEFF?[ \t]*(?:export +)?RESTIC_PASSWORD *= *['"]?[^\s'"$`<{…]/m;
+const resticMark = Buffer.from('RESTIC_PASSWORD');
 const ageMark = Buffer.from('AGE-SECRET-KEY-');
 const lfsMark = Buffer.from('version https://git-lfs.');
 const lfsId = Buffer.from('\noid sha256:');
@@ -21,9 +27,33 @@ export function isEnvFile(path: string): boolean {
   return envName.test(path) && !exampleName.test(path) && !inLibrary.test(path);
 }
 
+/** Matches `NAME.env`, which has plain settings about as often as secrets. */
+export function isNamedEnvFile(path: string): boolean {
+  return /[^/]\.env$/.test(path) && !/\b(?:example|sample)\.env$/.test(path) && !isInLibrary(path);
+}
+
+export function hasResticPassword(path: string, content: Buffer): boolean {
+  if (!content.includes(resticMark)) return false;
+  const isExample = exampleName.test(path) || path.endsWith('.md') || isInLibrary(path);
+  return !isExample && resticPassword.test(content.toString());
+}
+
+/** Recognises an unencrypted backup of a cluster by its first bytes, also after gunzip or tar -x. */
+export function isClusterBackup(path: string, start: Uint8Array): boolean {
+  const head = Buffer.from(start.buffer, start.byteOffset, Math.min(start.length, 2048));
+  // This is the magic number of bbolt, etcd's storage engine.
+  if (/(?:^|\/)etcd\.db$/.test(path) && head.toString('hex', 16, 20) === 'edda0ced') return true;
+  const isGzip = head[0] === 0x1f && head[1] === 0x8b;
+  const tar = isGzip
+    ? tryOrNull(() => gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }))
+    : head;
+  if (tar?.toString('latin1', 0, 14) !== 'manifest.json\0') return false;
+  return /"parts":\s*\[\s*"etcd"/.test(tar.toString('latin1', 512, 2048));
+}
+
 /** Checks if a plan must hide a file's diff. This is stricter than the check before an upload. */
 export function mayHoldSecret(path: string, content: Buffer): boolean {
-  const hasKey = content.includes(keyMark) || content.includes(ageMark);
+  const hasKey = [keyMark, ageMark, resticMark].some((mark) => content.includes(mark));
   return hasKey || isEnvFile(path) || /(?:^|[/.])env$/.test(path);
 }
 

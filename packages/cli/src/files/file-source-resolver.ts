@@ -18,7 +18,7 @@ import {
 } from '@muster/core/files';
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import type { FileLocation, OptionWithLocation } from '@muster/project-files';
-import { findForeignPrograms } from './foreign-programs.ts';
+import { foreignProgramWarnings } from './foreign-programs.ts';
 import { displayPath, MissingSourceError, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';
 import { manifestOf } from './read-bundle.ts';
@@ -96,7 +96,7 @@ export class FileSourceResolver {
         for (const [line, problem] of unrunnablePrograms(file, source, bundle))
           this.#findings.warn(line, problem);
         this.#checkAssets(file, source, bundle);
-        await this.#checkPlatform(each, bundle);
+        await this.#checkPlatform(file, each, bundle);
       }
       const digest = typeof bundle === 'string' ? bundle : bundle.manifest.digest;
       lines.push({ ...bundleLineFor({ ...source, digest }), path: option.path, line: option.line });
@@ -114,7 +114,11 @@ export class FileSourceResolver {
     return { ...bundle, manifest, read: (each) => (each.size === 0 ? [] : bundle.read(each)) };
   }
 
-  async #checkPlatform({ source, option }: PlacedSource, bundle: LocalBundle): Promise<void> {
+  async #checkPlatform(
+    file: PlacedFile,
+    { source, option }: PlacedSource,
+    bundle: LocalBundle,
+  ): Promise<void> {
     const { programs = [], label } = bundle;
     if (programs.length === 0) return;
     this.#architectures ??= (this.#options.connect?.().machines() ?? Promise.resolve([])).then(
@@ -123,11 +127,12 @@ export class FileSourceResolver {
       () => [],
     );
     const wanted = source.architecture === null ? await this.#architectures : [source.architecture];
-    const target = ['Linux', wanted.join(' or ')].filter(Boolean).join(' on ');
-    for (const { path, platform } of findForeignPrograms(programs, wanted).slice(0, 5)) {
-      const text = `${displayPath(label, path)} was built for ${platform}, and cannot run on the machines: build or install it for ${target}`;
-      this.#findings.warn(option, text);
-    }
+    const selectsMachines =
+      file.options.some(({ name }) => /Machine(?:ID|Of|Metadata)$/.test(name)) ||
+      readFileSources(file).sources.some(({ architecture }) => architecture !== null);
+    const warnings = foreignProgramWarnings(programs, wanted, !selectsMachines);
+    for (const { path, problem } of warnings.slice(0, 5))
+      this.#findings.warn(option, `${displayPath(label, path)} ${problem}`);
   }
 
   #checkAssets(file: PlacedFile, source: FileSource, { manifest, label }: LocalBundle): void {

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { findForeignPrograms, platformOf } from './foreign-programs.ts';
+import { findForeignPrograms, foreignProgramWarnings, platformOf } from './foreign-programs.ts';
 
 const header = (hex: string): Buffer => Buffer.from(hex.padEnd(40, '0'), 'hex');
 const program = { path: 'app', isExecutable: true };
@@ -28,4 +28,23 @@ test.each([
     return { path, platform };
   });
   expect(findForeignPrograms(programs, ['x86-64'])[0]?.path).toBe(expected);
+});
+
+test.each([
+  ['node_modules/a/a.node', 'Windows'],
+  ['bin/app', 'Windows'],
+  ['App.dll', null],
+  ['site-packages/pip/t64.exe', null],
+])('%s with the header MZ counts as built for %s', (path, platform) => {
+  expect(platformOf({ path, isExecutable: true }, header('4d5a90'))).toBe(platform);
+});
+
+test('a mixed cluster needs a build for each processor, unless the unit selects machines', () => {
+  const mixed = ['x86-64', 'arm64'];
+  const both = mixed.map((platform) => ({ path: `${platform}/app`, platform }));
+  expect(foreignProgramWarnings(both.slice(0, 1), mixed, true)).toEqual([
+    { path: 'x86-64/app', problem: expect.stringContaining('on the machines with arm64') },
+  ]);
+  expect(foreignProgramWarnings(both.slice(0, 1), mixed, false)).toEqual([]);
+  expect(foreignProgramWarnings(both, mixed, true)).toEqual([]);
 });

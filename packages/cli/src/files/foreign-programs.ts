@@ -3,7 +3,7 @@ import { groupBy } from '@muster/core';
 /** A compiled program or library in a bundle. */
 export interface ProgramFile {
   readonly path: string;
-  /** `macOS`, or systemd's name for a processor. */
+  /** `macOS`, `Windows`, or systemd's name for a processor. */
   readonly platform: string;
 }
 
@@ -19,11 +19,14 @@ export function platformOf(
   file: { path: string; isExecutable: boolean },
   start: Uint8Array,
 ): string | null {
-  if (start.length < 20 || !(file.isExecutable || /\.(?:node|dylib|so[.\d]*)$/.test(file.path)))
+  if (start.length < 20 || !(file.isExecutable || /\.(?:node|pyd|dylib|so[.\d]*)$/.test(file.path)))
     return null;
   const header = Buffer.from(start.subarray(0, 20));
   const magic = header.readUInt32BE(0);
   if (magic === 0x7f454c46) return elfMachines.get(header.readUInt16LE(18)) ?? null;
+  // The .dll and .exe files of .NET run on Linux too, and pip brings launchers that it never runs there.
+  if (header.toString('latin1', 0, 2) === 'MZ')
+    return /\.(?:node|pyd)$|(?:^|\/)[^./]*$/.test(file.path) ? 'Windows' : null;
   // A universal binary begins like a Java class, whose next number is a version from 45 on.
   const isUniversal = magic === 0xcafebabe && header.readUInt32BE(4) < 45;
   return magic === 0xcffaedfe || isUniversal ? 'macOS' : null;
@@ -43,6 +46,30 @@ export function findForeignPrograms(
   // fsevents is an optional part of many tools, which load it only on macOS.
   const groups = [...groupBy(programs, libraryOf)].filter(([library]) => library !== 'fsevents');
   const fits = ({ platform }: ProgramFile): boolean =>
-    platform !== 'macOS' && (architectures.length === 0 || architectures.includes(platform));
+    !['macOS', 'Windows'].includes(platform) &&
+    (architectures.length === 0 || architectures.includes(platform));
   return groups.flatMap(([, group]) => (group.some(fits) ? [] : group));
+}
+
+/**
+ * Warns of the programs that no machine can run, or else of those that only some can.
+ * @param mayRunAnywhere - false if the unit selects its machines, perhaps by their processor
+ */
+export function foreignProgramWarnings(
+  programs: readonly ProgramFile[],
+  architectures: readonly string[],
+  mayRunAnywhere: boolean,
+): { path: string; problem: string }[] {
+  const target = ['Linux', architectures.join(' or ')].filter(Boolean).join(' on ');
+  const onAll = findForeignPrograms(programs, architectures).map(({ path, platform }) => ({
+    path,
+    problem: `was built for ${platform}, and cannot run on the machines: build or install it for ${target}`,
+  }));
+  if (onAll.length > 0 || !mayRunAnywhere) return onAll;
+  return architectures.flatMap((architecture) =>
+    findForeignPrograms(programs, [architecture]).map(({ path, platform }) => ({
+      path,
+      problem: `was built for ${platform}, and cannot run on the machines with ${architecture}: add a build for them, or select the others with MachineMetadata=`,
+    })),
+  );
 }

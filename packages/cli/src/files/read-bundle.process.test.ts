@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { createHash, generateKeyPairSync } from 'node:crypto';
+import { createHash, generateKeyPairSync, randomBytes } from 'node:crypto';
 import {
   chmodSync,
   mkdirSync,
@@ -12,6 +12,9 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { packBackup } from '@muster/cluster-backup';
 import { bundleLimits } from '@muster/core/files';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '@muster/project-files/testing';
@@ -34,11 +37,11 @@ const read = (files: Files = {}) => {
   writeFiles(at('dist'), files);
   return readSource(at('units'), '../dist');
 };
-const readListing = (listing: FileSourceListing) =>
+const readListing = (listing: FileSourceListing, warn = (_text: string): void => {}) =>
   readBundle(listing, {
     label: 'dist',
     progress: new TransferProgress(quietTerminal),
-    warn: () => {},
+    warn,
   });
 const sha256 = (content: string | Uint8Array): string =>
   createHash('sha256').update(content).digest('hex');
@@ -92,6 +95,8 @@ test('.musterignore has the syntax of git, and .gitignore does not count', async
 describe('secrets', () => {
   test.each([
     ['.env', 'A=1', '.env'],
+    ['restic.env', 'RESTIC_REPOSITORY=/a\nRESTIC_PASSWORD=b\n', 'restic.env'],
+    ['backup.sh', "#!/bin/sh\nexport RESTIC_PASSWORD='b'\n", 'backup.sh'],
     ['api/.env.production', 'A=1', 'api/.env.production'],
     ['tls/[site]*.pem', `-----BEGIN CERTIFICATE-----\n${key}`, 'tls/\\[site\\]\\*.pem'],
     ['#windows.key', key.replaceAll('\n', '\r\n'), '\\#windows.key'],
@@ -115,6 +120,42 @@ describe('secrets', () => {
       'ssh.py': 'START = """\n-----BEGIN OPENSSH PRIVATE KEY-----\n"""',
     };
     expect((await read(files)).manifest.files).toBe(5);
+  });
+
+  test('a script that only passes on the password of restic is none', async () => {
+    const script =
+      'RESTIC_PASSWORD="$(cat key)"\nRESTIC_PASSWORD_FILE=/a\nRESTIC_PASSWORD=\nrestic\n';
+    const files = { 'backup.sh': script, 'README.md': 'RESTIC_PASSWORD=example' };
+    expect((await read(files)).manifest.files).toBe(2);
+  });
+
+  test.each([100, 2 ** 21])('a backup with %i bytes is refused under any name', async (bytes) => {
+    const manifest = {
+      format: 1,
+      parts: ['etcd' as const],
+      cluster: { id: 'a', name: 'shop' },
+      prefix: '/muster/',
+      savedAt: 0,
+      versions: { muster: '0.4.0', etcd: '3.5.30' },
+    };
+    const contents = { manifest, snapshot: { bytes, chunks: [randomBytes(bytes)] }, bundles: [] };
+    const backup = await buffer(packBackup(contents, new AbortController().signal));
+    for (const old of [backup, gunzipSync(backup)])
+      await expect(read({ old })).rejects.toThrow('../dist/old is a backup of a cluster');
+    const others = { 'a.gz': gzipSync('manifest.json\0'), 'b.gz': Buffer.from('1f8b0000', 'hex') };
+    expect(namesIn(await read({ ...others, '.musterignore': 'old' }))).toEqual([
+      '.musterignore',
+      'a.gz',
+      'b.gz',
+    ]);
+  });
+
+  test('NAME.env causes a warning until .musterignore names it', async () => {
+    const files = { 'prod.env': 'A=1', 'public.env': 'A=1', 'example.env': 'A=1' };
+    writeFiles(at('dist'), { ...files, '.musterignore': '!public.env' });
+    const warnings: string[] = [];
+    await readListing(listDiskSource(at('dist')), (text) => warnings.push(text));
+    expect(warnings).toEqual([expect.stringContaining('dist/prod.env may have secrets')]);
   });
 
   test('a line that takes a whole folder back in allows none', async () => {

@@ -6,9 +6,12 @@ import type { Manifest, ManifestEntry } from '@muster/core/files';
 import { describeFsError } from '@muster/project-files';
 import {
   hasEmbeddedPrivateKey,
+  hasResticPassword,
   hasWindowsShebang,
+  isClusterBackup,
   isEnvFile,
   isLfsPointer,
+  isNamedEnvFile,
   isPrivateKey,
   maxSecretScanBytes,
 } from './content-checks.ts';
@@ -139,22 +142,18 @@ async function hashFiles(
   for (const file of files) {
     const { path, size, isExecutable } = file;
     const end = done + size;
-    const noteProgram = (start: Uint8Array): void => {
-      const platform = platformOf(file, start);
-      if (platform !== null) reading.programs.push({ path, platform });
-    };
     try {
       let sha256: string;
       if (size < readChunkBytes) {
         const content = whole(file, read);
         done += content.length;
         sha256 = hash('sha256', content);
-        noteProgram(content);
+        checkStart(file, content, reading);
         if (size <= maxSecretScanBytes) checkContent(file, content, reading);
       } else {
         const sum = createHash('sha256');
         for (const piece of read(file, (buffer ??= Buffer.allocUnsafe(readChunkBytes)))) {
-          if (done + size === end) noteProgram(piece);
+          if (done + size === end) checkStart(file, piece, reading);
           sum.update(piece);
           done += piece.length;
           if (progress.isDue) await pause();
@@ -181,17 +180,28 @@ function whole(file: FileSourceEntry, read: ChunkReader): Buffer {
   return pieces <= 1 ? buffer.subarray(0, length) : Buffer.concat([...read(file)]);
 }
 
+/** Makes the checks that need only the first bytes, and so cover files of any size. */
+function checkStart(file: FileSourceEntry, start: Uint8Array, reading: Reading): void {
+  const { listing, rules, refusals, programs } = reading;
+  const platform = platformOf(file, start);
+  if (platform !== null) programs.push({ path: file.path, platform });
+  const name = listing.fileName ?? file.path;
+  if (isClusterBackup(name, start) && !rules.isAllowed(name)) refusals.clusterBackup(file.path);
+}
+
 function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading): void {
   const { listing, rules, refusals, label, warn } = reading;
   const { path, isExecutable } = file;
   if (isLfsPointer(content)) refusals.lfsPointer(path);
-  else if (isPrivateKey(path, content)) refuseSecret(file, reading);
+  else if (isPrivateKey(path, content) || hasResticPassword(listing.fileName ?? path, content))
+    refuseSecret(file, reading);
   else if (isExecutable && hasWindowsShebang(path, content))
     warn(`${displayPath(label, path)} cannot run, because its lines end with CRLF: convert them`);
   else if (hasEmbeddedPrivateKey(path, content) && !rules.isAllowed(listing.fileName ?? path))
     warn(
       `${displayPath(label, path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
     );
+  else if (isNamedEnvFile(path) && !rules.isAllowed(path)) refusals.warnOfEnvFile(path);
 }
 
 function refuseSecret({ path }: FileSourceEntry, { listing, rules, refusals }: Reading): void {
@@ -286,6 +296,19 @@ class SourceErrorCollector {
     const remedy =
       this.#listing.kind === 'disk' ? 'run "git lfs pull"' : 'put the file itself there';
     this.#add(path, 'is only a pointer of Git LFS', remedy);
+  }
+
+  clusterBackup(path: string): void {
+    const problem = 'is a backup of a cluster, whose keys give root on all its machines';
+    this.#add(path, problem, 'keep it somewhere else');
+  }
+
+  warnOfEnvFile(path: string): void {
+    if (this.#listing.kind === 'download') return;
+    const rule = escapeIgnorePattern(path);
+    this.#warn(
+      `${displayPath(this.#label, path)} may have secrets, and admins and all machines can read it: write "${rule}" or "!${rule}" into ${this.rulesFile}`,
+    );
   }
 
   secret(path: string): void {
