@@ -53,6 +53,7 @@ export { isJsonObject, parseRecord } from './text/json-fields.ts';
 export type { JsonFields, ParseResult } from './text/json-fields.ts';
 export { escapeControls } from './text/printable.ts';
 export {
+  canonicalSize,
   formatBytes,
   parseByteAmount,
   parseCpuNumbers,
@@ -340,10 +341,12 @@ export { readInstallSection } from './unit-file/install-section.ts';
 export type { InstallLink, MachineSpecifiers } from './unit-file/install-section.ts';
 export { findRefuseManual } from './unit-file/manual-jobs.ts';
 export {
+  environmentFileCredentials,
   loadedCredentials,
   mayRequestCredentials,
   namedCredentials,
 } from './unit-file/named-credentials.ts';
+export { checkEnvironmentFile } from './unit-file/environment-file.ts';
 export type { RequestedCredential } from './unit-file/named-credentials.ts';
 export {
   hashUnitFile,
@@ -428,6 +431,7 @@ export type { FirewallPorts } from './options/public-ports.ts';
 export { isPublicAddress, publicAddressWarning } from './model/firewall.ts';
 export type { FirewallSettings } from './model/firewall.ts';
 export { ufwCommands } from './model/ufw.ts';
+export type { UfwClosedPort } from './model/ufw.ts';
 export { whyFirewallIsOpen } from './status/machine-problems.ts';
 export type { Preferences, SpreadPreference } from './options/preferences.ts';
 export {

@@ -1,4 +1,5 @@
 import type { MachineNotes } from './machine-notes.ts';
+import type { UfwClosedPort } from './ufw.ts';
 import type { Origin, Revision } from './unit.ts';
 import type { MachineOsStatus } from './update.ts';
 
@@ -93,6 +94,10 @@ export interface Machine {
   readonly hasFirewall?: true | undefined;
   /** Why the machine cannot load or remove these rules. Absent if it can. */
   readonly firewallProblem?: string | undefined;
+  /** The proxy's ports that ufw drops, whether or not a proxy runs here. Absent if there are none. */
+  readonly ufwClosedPorts?: readonly UfwClosedPort[] | undefined;
+  /** ufw drops the name lookups or the outgoing connections of containers that run here. */
+  readonly ufwDropsContainers?: true | undefined;
   /** The reason why musterd cannot update the hosts file. Absent if it can. */
   readonly hostsProblem?: string | undefined;
   /** Why musterd cannot write to its state or runtime directory. Absent if it can. */

@@ -19,3 +19,10 @@ export function ufwCommands(needs: UfwNeeds): string[] {
     ...containerClients.map((address) => `ufw route allow out on podman+ from ${address}`),
   ];
 }
+
+/** A port of the proxy that a machine's ufw drops by default. */
+export interface UfwClosedPort {
+  readonly port: number;
+  /** The single addresses that do reach it. These may be machines of the cluster, or a load balancer. */
+  readonly exceptFrom: readonly string[];
+}

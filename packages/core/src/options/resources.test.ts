@@ -255,6 +255,7 @@ test('too many ports are refused', () => {
 
 test.each([
   ['MemoryMax=lots', 'MemoryMax=lots in [Service] is not an amount and is ignored'],
+  ['MemoryMax=1GB', 'MemoryMax=1GB in [Service] is not an amount and is ignored: write 1G'],
   ['CPUQuota=2', 'CPUQuota=2 in [Service] is not an amount and is ignored'],
   ['TasksMax=1K', 'TasksMax=1K in [Service] is not an amount and is ignored'],
   ['AllowedCPUs=all', 'AllowedCPUs=all in [Service] is not a list of CPUs and is ignored'],

@@ -2,6 +2,7 @@ import { publishesAutoPort } from '../quadlet/auto-port.ts';
 import { unquote, containerOrPodValues } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import {
+  canonicalSize,
   parseByteAmount,
   parseCountAmount,
   parseCpuNumbers,
@@ -166,7 +167,11 @@ function readLimits(file: UnitFile, section: string, warnings: string[]): Resour
       if (text === 'infinity') last = null;
       else if (amount !== null && amountIn(amount) > 0) {
         last = { kind, amount, option: `${option}=${text}` };
-      } else warnings.push(`${option}=${text} in [${section}] is not an amount and is ignored`);
+      } else {
+        const size = kind === 'memory' ? canonicalSize(text) : text;
+        const remedy = size === text ? '' : `: write ${size}`;
+        warnings.push(`${option}=${text} in [${section}] is not an amount and is ignored${remedy}`);
+      }
     }
     const known = found.get(kind);
     if (last === null) continue;

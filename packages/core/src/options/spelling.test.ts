@@ -58,6 +58,9 @@ test.each([
   'RouteAffinity=Cookie',
   'CheckRestartSec=Never',
   'MemoryReservation=1 G',
+  'DiskMax=20 G',
+  'DiskMax=10GB\nDiskMax=20G',
+  '[Service]\nMemoryMax=1GB',
   'RescheduleResetSec=1M',
   'MachineID=ABCDEF12',
   '[X-Other]\nStrategy=Blue-Green',
@@ -74,3 +77,11 @@ test.each(['Strategy=Green', 'Route=*.Example.com', 'Route=A.example:80', 'Drain
     expect(withCanonicalSpelling(options)).toBe(options);
   },
 );
+
+test.each(['20GB', '20g', '20GiB', '20Gi', '20 gb'])('DiskMax=%s becomes 20G', (size) => {
+  for (const directory of ['db', 'db/%i']) {
+    const rest = `\n[Service]\nStateDirectory=${directory}`;
+    const { options } = fileOf(`DiskMax=${size}${rest}`);
+    expect(withCanonicalSpelling(options)).toEqual(fileOf(`DiskMax=20G${rest}`).options);
+  }
+});

@@ -1,4 +1,6 @@
+import { canonicalSize } from '../text/quantities.ts';
 import type { UnitOption } from '../unit-file/parser.ts';
+import { diskMaxProblems } from './disk-max.ts';
 import { fleetSection } from './option-values.ts';
 import { parseRequirements } from './requirements.ts';
 import { asciiHost } from './route-lines.ts';
@@ -21,7 +23,8 @@ export function withCanonicalSpelling<T extends UnitOption>(options: readonly T[
 
 /** The result must not depend on the unit's name, because instances share their template's text. */
 function problemsOf(options: readonly UnitOption[]): readonly string[] {
-  return parseRequirements({ options }, 'any.service').problems;
+  const name = 'any.service';
+  return [...parseRequirements({ options }, name).problems, ...diskMaxProblems({ options }, name)];
 }
 
 const keywords = new Map([
@@ -61,9 +64,7 @@ function canonicalValue({ name, value }: UnitOption): string {
     case 'MemoryReservation':
     case 'DiskReservation':
     case 'DiskMax':
-      return value.replace(/^([\d.]+) ?([kmgt])i?b?$/i, (all, amount: string, unit: string) =>
-        /[\d ][KMGT]$/.test(all) ? all : amount + unit.toUpperCase(),
-      );
+      return canonicalSize(value);
     case 'CPUReservation':
       return value.replace(/^(\d{1,7})m$/, (_, milli: string) => String(Number(milli) / 1000));
     case 'MaxUnavailable':

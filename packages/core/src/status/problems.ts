@@ -57,6 +57,7 @@ import {
   shutsDownAsPlanned,
 } from './server-problems.ts';
 import { findLowDataDisks, findMissingInstances, findStalledStarts } from './service-problems.ts';
+import { findContainersBehindUfw, findProxiesBehindUfw } from './ufw-problems.ts';
 import {
   conditionProblemFinder,
   findFailedTimerJobs,
@@ -128,6 +129,8 @@ const finders = {
   'machine-absent': findAbsentMachines,
   'disk-unwritable': findUnwritableDisks,
   'firewall-failing': findFailingFirewalls,
+  'ufw-drops-proxy': findProxiesBehindUfw,
+  'ufw-drops-containers': findContainersBehindUfw,
   'clock-skew': findSkewedClocks,
   'files-lost': findLostBundles,
   'files-few-copies': findUnderReplicatedBundles,

@@ -22,6 +22,16 @@ export function parseBytes(text: string): number | null {
   return total <= Number.MAX_SAFE_INTEGER ? Math.floor(total) : null;
 }
 
+/**
+ * Respells a size such as `20GB`, `20g` or `20 GiB` in systemd's notation, as `20G`. All of them mean
+ * powers of 1024, as in Docker. Any other text, and one in that notation, is returned as it is.
+ */
+export function canonicalSize(text: string): string {
+  const [, amount, suffix] = /^(\d+(?:\.\d+)?)\s*([kmgt])i?b?$/i.exec(text) ?? [];
+  if (suffix === undefined || parseBytes(text) !== null) return text;
+  return `${amount}${suffix.toUpperCase()}`;
+}
+
 /** Formats bytes with at most one decimal: `1.5G`. */
 export function formatBytes(bytes: number, round: 'up' | 'down' | 'nearest' = 'nearest'): string {
   const rounded = { up: Math.ceil, down: Math.floor, nearest: Math.round }[round];

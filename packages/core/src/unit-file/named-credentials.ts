@@ -61,6 +61,14 @@ export function loadedCredentials(file: UnitFile, unit: string): Map<string, str
   return new Map(mentions.flatMap(({ id, name }) => (id === undefined ? [] : [[id, name]])));
 }
 
+/** Returns the credentials that systemd parses as `EnvironmentFile=`. podman has another syntax. */
+export function environmentFileCredentials(file: UnitFile, unit: string): string[] {
+  return effectiveOptions(file, unit)
+    .filter(({ section, name }) => name === 'EnvironmentFile' && execSections.includes(section))
+    .flatMap(({ value }) => pathsIn(value, false).map(({ name }) => name))
+    .filter((name) => !isProxyCredential(name));
+}
+
 /** Warns of credentials that muster cannot supply. The machine may have them nevertheless. */
 export function credentialWarnings(file: UnitFile, unit: string): string[] {
   const { isTemplate } = parseUnitName(unit);

@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import { isAbsolute, normalize } from 'node:path';
-import { parseByteAmount, parseMilliCpus } from '@muster/core';
+import { canonicalSize, parseByteAmount, parseMilliCpus } from '@muster/core';
 import type { ResourceAmount } from '@muster/core';
 
 /**
@@ -60,7 +60,10 @@ export const cpuCountFormat: ValueFormat<number> = {
 };
 
 export function byteAmountFormat(examples: string): ValueFormat<ResourceAmount> {
-  return { expected: `an amount or a percentage, such as ${examples}`, parse: parseByteAmount };
+  return {
+    expected: `an amount or a percentage, such as ${examples}`,
+    parse: (text) => parseByteAmount(canonicalSize(text)),
+  };
 }
 
 export function enumFormat<const Word extends string>(

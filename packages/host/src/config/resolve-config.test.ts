@@ -73,7 +73,7 @@ machine:
     region: eu
     version: 1.10   # stays as it is written
     ssd: true
-  reserve: { cpu: 50%, memory: 512M, disk: 10% }
+  reserve: { cpu: 50%, memory: 512MiB, disk: 10% }
   tasks: 2000
   ttl: 10s
 agent: { enabled: false, poll: 500ms, away: 1h, offline: 20s, manager: user }

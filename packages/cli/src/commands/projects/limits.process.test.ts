@@ -17,7 +17,7 @@ const run = (line: string) =>
 
 test('limits are set, listed, named in a plan, and removed after the deployers', async () => {
   expect(
-    await run('limits set shop --memory 8G --cpus 0.5 --units 20 --ports 8000-8099,5432'),
+    await run('limits set shop --memory 8GB --cpus 0.5 --units 20 --ports 8000-8099,5432'),
   ).toEqual({
     status: 0,
     out: 'Project shop is confined. Its names begin with shop-.\n',

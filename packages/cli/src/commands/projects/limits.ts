@@ -4,6 +4,7 @@ import {
   escapeControls,
   formatBytes,
   groupBy,
+  canonicalSize,
   parseByteAmount,
   parseMilliCpus,
   shortList,
@@ -150,7 +151,7 @@ function machineWarnings(rows: readonly Row[]): string[] {
 }
 
 function parseSize(text: string): number {
-  const amount = parseByteAmount(text);
+  const amount = parseByteAmount(canonicalSize(text));
   if (amount?.type === 'count' && (amount.count === 0 || amount.count >= 1024 ** 2))
     return amount.count;
   throw new InvalidArgumentError('Give a size such as 512M or 8G.');
