@@ -10,6 +10,7 @@ import {
 } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
 import { listDiskImages } from '@muster/data/machine';
+import { watchUfw } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
 import { watchClockSkew } from './presence/clock-watch.ts';
@@ -26,7 +27,7 @@ interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
   readonly updateMachine: MachineRecordUpdater;
 }
 
-/** Publishes problems with this machine's disks, clock and address, until the signal aborts. */
+/** Publishes problems with this machine's disks, clock, address and ufw, until the signal aborts. */
 export async function watchMachineProblems(
   { running, registry, knownStore, leaseStore, status, clock, log }: DaemonContext,
   { api, agent, member, health, updateMachine }: WatchOptions,
@@ -63,6 +64,8 @@ export async function watchMachineProblems(
     watchDiskWritable({ ...disks, clock, log }, signal),
     watchClockSkew({ ...time, clock, log }, signal),
   ];
+  if (running.config.agent.manager === 'system')
+    watches.push(watchUfw({ clock, log, onChange: updateMachine }, signal));
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {
     const { address } = membership;

@@ -13,6 +13,7 @@ export { assignedBundles, bundleDigestsInText } from './files/bundles-in-use.ts'
 export { createFirewallController } from './firewall/firewall-controller.ts';
 export type { FirewallController } from './firewall/firewall-controller.ts';
 export { openFirewallHost, readOwnAddresses } from './firewall/firewall-host.ts';
+export { watchUfw } from './firewall/ufw-watch.ts';
 export { createIsolationController } from './isolation/isolation-controller.ts';
 export type { IsolationController } from './isolation/isolation-controller.ts';
 export { openIsolationFirewall } from './isolation/nftables.ts';

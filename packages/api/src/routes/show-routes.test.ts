@@ -159,3 +159,18 @@ test('a failed order is a problem at once if the served certificate is from anot
   routed.setHost({ order: { ...failedOrder, source, problem: undefined } });
   expect(await problems()).toEqual([]);
 });
+
+test('ufw is a problem where it admits only the cluster to a proxy, or cuts off containers', async () => {
+  routed.serveShop();
+  const ufwClosedPorts = [
+    { port: 80, exceptFrom: ['192.0.2.2'] },
+    { port: 443, exceptFrom: ['192.0.2.2', '198.51.100.1'] },
+  ];
+  made.setMachine(1, { ufwClosedPorts });
+  made.setMachine(2, { ufwClosedPorts, addresses: ['192.0.2.2'], ufwDropsContainers: true });
+  const { causes } = await get<ClusterProblemsBody>('/v1/causes');
+  expect(causes.filter(({ code }) => code.startsWith('ufw-'))).toMatchObject([
+    { code: 'ufw-drops-proxy', machines: [idOf(1)], remedy: has(': ufw allow 80/tcp\n') },
+    { code: 'ufw-drops-containers', machines: [idOf(2)], remedy: has('ufw route allow in') },
+  ]);
+});

@@ -24,6 +24,7 @@ import type {
   Placement,
   Policy,
   Revision,
+  UfwClosedPort,
   Unit,
   UnitWrite,
   FirewallSettings,
@@ -251,6 +252,10 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   addresses: field.optional(field.texts),
   hasFirewall: field.trueOrAbsent,
   firewallProblem: field.optional(field.text),
+  ufwClosedPorts: field.optional(
+    field.objects<UfwClosedPort>({ port: field.count, exceptFrom: field.texts }),
+  ),
+  ufwDropsContainers: field.trueOrAbsent,
   hostsProblem: field.optional(field.text),
   diskProblem: field.optional(field.text),
   isBelowDiskReserve: field.trueOrAbsent,

@@ -1,0 +1,70 @@
+import { statSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+import { isDeepStrictEqual } from 'node:util';
+import { messageOf } from '@muster/core';
+import type { ClockAndLog } from '@muster/core';
+import { readFileIfPresent } from '@muster/host';
+import { runProgram } from '@muster/systemd';
+import { findNft, missingNft } from '../nftables/tables.ts';
+import { findUfwDrops } from './ufw-rules.ts';
+import type { ContainerBridge, UfwReport } from './ufw-rules.ts';
+
+const everyMs = 15_000;
+/** Rules can change without ufw's files, as with `systemctl stop ufw`. */
+const relistMs = 300_000;
+const configFile = '/etc/ufw/ufw.conf';
+const ufwFiles = [configFile, '/etc/ufw/user.rules', '/etc/default/ufw'];
+const noDrops: UfwReport = { ufwClosedPorts: undefined, ufwDropsContainers: undefined };
+
+/**
+ * Reports what ufw drops. It judges the kernel's rules, because podman adds its own to them, and
+ * ufw's files may not be loaded. Ends with the signal and never rejects.
+ */
+export async function watchUfw(
+  { clock, log, onChange }: ClockAndLog & { readonly onChange: (report: UfwReport) => void },
+  signal: AbortSignal,
+): Promise<void> {
+  let reported = noDrops;
+  let listed = { inputs: '', nextAt: 0 };
+  let failure = '';
+  const check = async (): Promise<UfwReport> => {
+    if (!/^ENABLED=["']?yes/im.test((await readFileIfPresent(configFile)) ?? '')) return noDrops;
+    const bridges = containerBridges();
+    const times = ufwFiles.map((path) => statSync(path, { throwIfNoEntry: false })?.mtimeMs);
+    const inputs = JSON.stringify([times, bridges]);
+    const isSame = inputs === listed.inputs;
+    if (isSame && clock.monotonic() < listed.nextAt) return reported;
+    // Files and bridges change before the rules do, so a change is followed by a second listing.
+    listed = { inputs, nextAt: isSame ? clock.monotonic() + relistMs : 0 };
+    return findUfwDrops(await listRules(signal), bridges);
+  };
+  while (!signal.aborted) {
+    try {
+      const report = await check();
+      if (!isDeepStrictEqual(report, reported) && !signal.aborted) onChange(report);
+      reported = report;
+    } catch (err) {
+      if (messageOf(err) !== failure && !signal.aborted)
+        log.warn({ err }, 'cannot check the rules of ufw');
+      failure = messageOf(err);
+    }
+    await clock.sleep(everyMs, signal);
+  }
+}
+
+async function listRules(signal: AbortSignal): Promise<string> {
+  const nft = findNft();
+  if (nft === null) throw new Error(missingNft);
+  const command = [nft, '--stateless', 'list', 'ruleset', 'ip'];
+  const result = await runProgram(command, { timeoutMs: 30_000, signal });
+  if (result.status !== 0) throw new Error(result.errorText);
+  return result.stdout;
+}
+
+/** A bridge is up only while a container is attached to it. */
+function containerBridges(): ContainerBridge[] {
+  return Object.entries(networkInterfaces()).flatMap(([name, addresses = []]) => {
+    const address = addresses.find(({ family }) => family === 'IPv4')?.address;
+    return name.startsWith('podman') && address !== undefined ? { name, address } : [];
+  });
+}
