@@ -47,7 +47,7 @@ export function discoveryClient({ get, json }: RequestFunctions) {
     setCredential: (
       name: string,
       value: Uint8Array,
-      options?: { readonly restart: boolean; readonly keepPrevious?: false },
+      options?: { readonly restart: boolean; readonly keepPrevious?: false; readonly force?: true },
     ) => {
       const body = { value: Buffer.from(value).toString('base64'), ...options };
       return json<CredentialWrittenBody>('PUT', pathOf(name), body);

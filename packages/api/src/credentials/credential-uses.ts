@@ -23,6 +23,19 @@ export function copiesUsingCredential(snapshot: ClusterSnapshot, credential: str
     );
 }
 
+/** Returns the stored and the assigned unit files that name the credential. */
+export function filesUsingCredential(
+  snapshot: ClusterSnapshot,
+  credential: string,
+): Pick<Assignment, 'unit' | 'hash'>[] {
+  const stored = [...snapshot.units.values()]
+    .map(({ name, hash }) => ({ unit: name, hash }))
+    .filter(({ unit, hash }) =>
+      unitFactsIn(snapshot, unit, hash).credentials.some(({ name }) => name === credential),
+    );
+  return [...stored, ...copiesUsingCredential(snapshot, credential)];
+}
+
 /** Whether all health checks pass now, so that a failure can be blamed on a new value. */
 export function canTrialNewCredential(snapshot: ClusterSnapshot, credential: string): boolean {
   const checked = copiesUsingCredential(snapshot, credential).filter(
@@ -110,15 +123,10 @@ export function credentialSizeWarnings(
 ): string[] {
   const sizeOf = (name: string): number | undefined =>
     name === credential ? size : snapshot.credentials.get(name)?.size;
-  const stored = [...snapshot.units.values()].map(({ name, hash }) => ({ unit: name, hash }));
-  const warnings = [...stored, ...copiesUsingCredential(snapshot, credential)].flatMap(
-    ({ unit, hash }) => {
-      const named = unitFactsIn(snapshot, unit, hash).credentials;
-      if (!named.some(({ name }) => name === credential)) return [];
-      const excess = excessOf(unit, snapshot.files.get(hash), sizeOf);
-      return excess === null ? [] : `${unit} cannot start: ${excess}`;
-    },
-  );
+  const warnings = filesUsingCredential(snapshot, credential).flatMap(({ unit, hash }) => {
+    const excess = excessOf(unit, snapshot.files.get(hash), sizeOf);
+    return excess === null ? [] : `${unit} cannot start: ${excess}`;
+  });
   return firstFewSentences([...new Set(warnings)].sort(), (warning) => warning);
 }
 

@@ -207,3 +207,46 @@ test('two values of the largest size are kept, until one is discarded or both ar
   await root.removeCredential('spare');
   expect(await valueKeys()).toBe(0);
 });
+
+describe('a secret in EnvironmentFile=', () => {
+  const file = '[Service]\nExecStart=/bin/a\nEnvironmentFile=/run/credstore/shop.env\n';
+  const unit = { name: 'shop.service', file, desiredState: 'launched' } as const;
+  const exported = Buffer.from('A=1\nexport KEY=swordfish\n');
+  const finding = expect.stringContaining('line 2 of shop.env (KEY) begins with "export"');
+  const refused = { status: 409, message: finding };
+
+  test('cannot get a value that would be logged, unless that is forced or stored already', async () => {
+    const { root } = cluster;
+    await root.writeUnits([unit]);
+    await cluster.placed.assign(unit.name, workerId);
+    await expect(root.setCredential('shop.env', exported)).rejects.toMatchObject(refused);
+    expect(await asWorker.credentialValue('shop.env')).toBeNull();
+    const forced = await root.setCredential('shop.env', exported, { restart: true, force: true });
+    expect(forced.warnings).toEqual([finding]);
+    expect((await asWorker.credentialValue('shop.env'))?.value).toEqual(exported);
+    expect((await root.setCredential('shop.env', exported)).result).toBe('unchanged');
+    const { warnings } = await root.setCredential('shop.env', Buffer.from('A=1 # one'));
+    expect(warnings).toEqual([expect.stringContaining('(A) has a comment')]);
+    await expect(root.undoCredential('shop.env', false)).rejects.toMatchObject(refused);
+  });
+
+  test('that would be logged is refused to its first unit, and blocks no later deploy', async () => {
+    const { root } = cluster;
+    await root.setCredential('shop.env', exported);
+    await expect(root.writeUnits([unit])).rejects.toMatchObject(refused);
+    await expect(root.applyProject('shop', { units: [unit] })).rejects.toMatchObject(refused);
+    const plan = await root.planProject('shop', { units: [unit] });
+    expect(plan.refusals).toContainEqual(finding);
+    expect(JSON.stringify(plan)).not.toMatch(leak);
+    expect((await root.planProject('shop', { units: [unit], force: true })).refusals).toEqual([]);
+    await root.writeUnits([{ ...unit, name: 'first.service', force: true }]);
+    expect(await root.planProject('shop', { units: [unit] })).toMatchObject({
+      refusals: [],
+      changes: [{ warnings: [finding] }],
+    });
+  });
+
+  test('is the only kind that is checked', async () => {
+    expect(await cluster.root.setCredential('key-1', exported)).not.toHaveProperty('warnings');
+  });
+});

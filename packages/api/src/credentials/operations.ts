@@ -48,7 +48,7 @@ export const credentialOperations: OperationsByPath = {
       summary: 'Stores a secret. If the value is new, the leader restarts the units that use it.',
       body: schemas.setCredentialRequest,
       responses: { 200: schemas.credentialWrittenResponse },
-      errors: ['conflict', 'older-version', 'restore-held', 'store-full'],
+      errors: ['conflict', 'older-version', 'refused', 'restore-held', 'store-full'],
       handle: async (exchange, context) => {
         const { clock, units } = context;
         const { origin } = writeContextOf(exchange, context);
@@ -77,7 +77,7 @@ export const credentialOperations: OperationsByPath = {
       summary: 'Swaps the current and the previous value, and restarts the units that use it.',
       body: schemas.undoCredentialRequest,
       responses: { 200: schemas.credentialWrittenResponse },
-      errors: ['conflict', 'not-found', 'store-full'],
+      errors: ['conflict', 'not-found', 'refused', 'store-full'],
       handle: async (exchange, context) => {
         const { origin } = writeContextOf(exchange, context);
         const { force = false } = await readValidJson(exchange, schemas.undoCredentialRequest);
@@ -142,16 +142,19 @@ async function getValue(exchange: HttpExchange, registry: UnitRegistry): Promise
 
 async function readValue(
   exchange: HttpExchange,
-): Promise<Pick<SetCredentialRequest, 'restartsUnits' | 'keepsPrevious'> & { value: Buffer }> {
+): Promise<
+  Pick<SetCredentialRequest, 'restartsUnits' | 'keepsPrevious' | 'isForced'> & { value: Buffer }
+> {
   const body = await readSecretBody(exchange, schemas.setCredentialRequest, 3 * maxCredentialBytes);
   if (body !== null) {
     const { restart: restartsUnits = true, keepPrevious: keepsPrevious = true } = body;
     const value = Buffer.from(body.value, 'base64');
     // Node skips characters that are not base64, which would store another value.
-    if (value.toString('base64') === body.value) return { value, restartsUnits, keepsPrevious };
+    if (value.toString('base64') === body.value)
+      return { value, restartsUnits, keepsPrevious, isForced: body.force === true };
   }
   throw new InvalidInputError(
-    'the body must be JSON with "value" in base64 on one line, and may have "restart": false or "keepPrevious": false',
+    'the body must be JSON with "value" in base64 on one line, and may have "restart": false, "keepPrevious": false or "force": true',
   );
 }
 

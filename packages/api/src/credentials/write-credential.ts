@@ -13,6 +13,7 @@ import {
   credentialSizeWarnings,
   unitsByCredential,
 } from './credential-uses.ts';
+import { checkEnvironmentValue } from './environment-files.ts';
 import { assertValidRoutePasswords, normalizeProxyCredential } from './proxy-values.ts';
 import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 
@@ -24,6 +25,8 @@ export interface SetCredentialRequest extends Pick<
 > {
   /** False if the replaced value has leaked, so that it must not be kept for an undo. */
   readonly keepsPrevious: boolean;
+  /** Accepts a value that systemd would print in the log. */
+  readonly isForced?: boolean;
 }
 
 /** Stores a value. Setting the same value again restarts nothing, so jobs may repeat it. */
@@ -36,17 +39,21 @@ export async function setCredential(
   const snapshot = (await registry.cluster()).snapshot();
   assertFeatureSupported(snapshot, isProxyCredential(name) ? 'routes' : 'credentials');
   assertValidRoutePasswords(snapshot, name, value);
-  const warnings = credentialSizeWarnings(snapshot, name, value.length);
-  const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
   const mayBeTried = restartsUnits && canTrialNewCredential(snapshot, name);
   // Machines keep a newer value than a restored one until the record is written again.
   const isKept = keptCredentials(snapshot).some((kept) => kept.name === name);
   const body = await retryOnConflict<CredentialWrittenBody>(async () => {
     const stored = await registry.credentials.read(name);
     const previous = stored?.credential ?? null;
+    const isSame = stored?.value.equals(value) === true;
+    const warnings = [
+      ...credentialSizeWarnings(snapshot, name, value.length),
+      ...checkEnvironmentValue(snapshot, write, isSame || write.isForced === true),
+    ];
+    const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
     // An older musterd stores a certificate without its hosts and dates, so it is written again.
     const lacksFacts = write.certificate !== undefined && !previous?.certificate;
-    if (stored?.value.equals(value) === true && !lacksFacts && !isKept) {
+    if (isSame && !lacksFacts && !isKept) {
       const revision = await confirmValue(registry, stored, keepsPrevious);
       return revision === null ? null : { revision, ...about, result: 'unchanged' };
     }
@@ -84,6 +91,7 @@ export async function undoCredential(
   if (value === null) throw busy(name);
   const snapshot = (await registry.cluster()).snapshot();
   assertValidRoutePasswords(snapshot, name, value);
+  const warnings = checkEnvironmentValue(snapshot, { name, value }, isForced);
   spend(budget, value.length);
   const written = await registry.credentials.set({
     ...normalizeProxyCredential(name, value, origin.at ?? 0),
@@ -95,7 +103,12 @@ export async function undoCredential(
     previous,
   });
   if (written === null) throw busy(name);
-  return { revision: written.modRevision, name, result: 'updated' };
+  return {
+    revision: written.modRevision,
+    name,
+    result: 'updated',
+    ...(warnings.length > 0 && { warnings }),
+  };
 }
 
 /** Removes the value that is kept for an undo. No unit is restarted. */

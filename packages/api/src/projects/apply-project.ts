@@ -47,7 +47,11 @@ import { hasUnitsOf, wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
 import { planWarningFinder } from './plan-warnings.ts';
-import { containerCheckOfRevision, reasonsToRefuseApply } from './refusals.ts';
+import {
+  checkEnvironmentFilesOfRevision,
+  containerCheckOfRevision,
+  reasonsToRefuseApply,
+} from './refusals.ts';
 import { describeUnitChanges, hashPlanActions } from './unit-changes.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
 
@@ -98,7 +102,8 @@ export async function planProject(
   const { early, preview } = forecast;
   const id = hashPlanActions(draft, changes);
   lastPlans.set(snapshot, { reader, id, forecast });
-  const warningsOf = planWarningFinder(draft);
+  const secrets = await checkEnvironmentFilesOfRevision(units, draft, { isDryRun: true });
+  const warningsOf = planWarningFinder(draft, secrets.warnings);
   const placements = new Map(preview.units.map((each) => [each.unit, plannedPlacementOf(each)]));
   const plan: ProjectPlanBody = {
     revision: snapshot.revision,
@@ -134,7 +139,7 @@ export async function planProject(
       return { ...placed, warnings: change.warnings.concat(warningsOf(placed), ofRestart) };
     }),
     others: preview.others,
-    refusals: reasonsToRefuseApply(draft, forecast),
+    refusals: [...reasonsToRefuseApply(draft, forecast), ...secrets.refusals],
   };
   return review?.(draft.limits === null ? request : withStoredFiles(draft), plan) ?? plan;
 }
@@ -174,6 +179,8 @@ export async function applyProject(
     const isPlanned = last !== undefined && last.id === asked.plan;
     const forecast = isPlanned ? last.forecast : forecastRollout(writer.explainer, planned);
     assertAllowed(planned, forecast);
+    const { refusals } = await checkEnvironmentFilesOfRevision(units, planned, { isDryRun: false });
+    if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
     // A revision that is completed during a merge changes which earlier versions are wanted.
     const missing = planned.wanted.assetMerges.filter((each) => !merged?.has(assetMergeKey(each)));
     if (missing.length > 0 && merged !== null)

@@ -12,8 +12,9 @@ import {
   templateOrName,
   tryParseUnitFile,
 } from '@muster/core';
-import type { PlacementPreview, Unit } from '@muster/core';
-import { confineUnit, allProjectLimits } from '@muster/core/confinement';
+import type { PlacementPreview, Unit, UnitRegistry } from '@muster/core';
+import { confineUnit, allProjectLimits, hasProjectPrefix } from '@muster/core/confinement';
+import { checkEnvironmentReaders } from '../credentials/environment-files.ts';
 import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-supported.ts';
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
@@ -88,6 +89,18 @@ export function containerCheckOfRevision(draft: RevisionDraft): ReturnType<typeo
       return { name, desiredState, project: project.name, text: wanted.files.get(hash) ?? '' };
     });
   return containerCheck(written, next.units, request.undo !== undefined);
+}
+
+/** Checks the secrets that the changed units read as variables. An undo gets only warnings. */
+export function checkEnvironmentFilesOfRevision(
+  registry: UnitRegistry,
+  { project, due, wanted, request, limits }: RevisionDraft,
+  { isDryRun }: { readonly isDryRun: boolean },
+): ReturnType<typeof checkEnvironmentReaders> {
+  const isForced = request.force === true || request.units === undefined;
+  const written = due.map(({ name, hash }) => ({ name, text: wanted.files.get(hash), isForced }));
+  const mayInspect = (name: string) => limits === null || hasProjectPrefix(project.name, name);
+  return checkEnvironmentReaders(registry, written, { isDryRun, mayInspect });
 }
 
 function typosIn(text: string | undefined): string[] {

@@ -2,6 +2,7 @@ import { unitFactsOf, mayRequestCredentials } from '@muster/core';
 import type { UnitRegistry, UnitWrite } from '@muster/core';
 import type { UnitWriteResultBody } from '@muster/protocol';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
+import { checkEnvironmentReaders } from '../credentials/environment-files.ts';
 import { containerCheck } from './container-refusals.ts';
 import type { StoredUnit, UnitWriteDecision } from './decide-unit-write.ts';
 import { checkSourcesHaveBundles, unitFilesOfWrites } from '../files/check-texts.ts';
@@ -24,22 +25,32 @@ export type WarningsByUnit = ReadonlyMap<string, readonly string[]>;
  * Validates writes against the rest of the cluster, which is read only if a file requires it.
  * @returns warnings. A warning about a credential is given only for the first unit that names it.
  * @throws {HttpError} 409 when a musterd would ignore an option, `Once=` would not work, or a route,
- *   a proxy or a container is refused
+ *   a proxy, a container or an environment file is refused
  */
 export async function validateWritesInCluster(
   registry: UnitRegistry,
   decisions: readonly UnitWriteDecision[],
   stored: ReadonlyMap<string, StoredUnit>,
+  { isDryRun } = { isDryRun: false },
 ): Promise<WarningsByUnit> {
   const writing = decisions.filter((decision) => decision.type === 'write');
   const fresh = writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
   await assertNewFilesWork(registry, fresh);
-  const refusals = containerCheckOfWrites(writing)?.((await registry.cluster()).snapshot()) ?? [];
+  const readers = writing
+    .filter(({ isNewContent }) => isNewContent)
+    .map(({ write: { name, set }, isForced = false }) => ({ name, text: set.file, isForced }));
+  const secrets = await checkEnvironmentReaders(registry, readers, { isDryRun });
+  const refusals = [
+    ...(containerCheckOfWrites(writing)?.((await registry.cluster()).snapshot()) ?? []),
+    ...secrets.refusals,
+  ];
   if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
   const launched = writing
     .filter(({ wasLoaded }) => wasLoaded === true)
     .map(({ write }) => ({ name: write.name, text: write.set.file }));
   const warnings = new Map(await fileWarnings(registry, writing, stored));
+  for (const [name, lines] of secrets.warnings)
+    warnings.set(name, [...(warnings.get(name) ?? []), ...lines]);
   const ofRoutes = await checkRoutes(registry, writing, stored);
   for (const [name, warning] of [...(await timerLaunchWarnings(registry, launched)), ...ofRoutes])
     warnings.set(name, [...(warnings.get(name) ?? []), warning]);

@@ -160,7 +160,7 @@ export async function dryRunUnits(
     requestId: randomUUID(),
   });
   assertNoUnitRefusals(problemsOf(decided, reader));
-  const warnings = await validateWritesInCluster(registry, decided, stored);
+  const warnings = await validateWritesInCluster(registry, decided, stored, { isDryRun: true });
   return decided.flatMap((decision) => {
     if (decision.type === 'refused') return [];
     const { revision: _, ...result } = withWarnings(resultOf(decision, reader, 1), warnings);

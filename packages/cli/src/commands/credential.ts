@@ -16,6 +16,7 @@ import { awaitCredentialRestarts } from '../progress/wait-for-restarts.ts';
 
 interface SetOptions extends WaitOptions {
   readonly restart: boolean;
+  readonly force?: boolean;
   readonly allowEmpty?: boolean;
   readonly discardPrevious?: boolean;
 }
@@ -49,6 +50,7 @@ export function defineCredentialVerb(credential: Command, context: CommandContex
     .option('--no-restart', 'units get the value at their next start')
     .option('--no-block', 'do not wait for the restarts')
     .option('--allow-empty', 'accept an empty value')
+    .option('--force', 'accept lines that EnvironmentFile= would print in the log')
     .option('--discard-previous', 'do not keep the present value for an undo, as after a leak')
     .addOption(textFormatOption())
     .action((name: string, file: string | undefined, options: SetOptions) =>
@@ -58,7 +60,7 @@ export function defineCredentialVerb(credential: Command, context: CommandContex
     .command('undo')
     .description('bring the previous value back, and restart the units that load it')
     .argument('<name>', 'name of a secret')
-    .option('--force', 'retry a value that was rolled back')
+    .option('--force', 'retry a value that was rolled back, or that systemd would log')
     .option('--no-block', 'do not wait for the restarts')
     .addOption(textFormatOption())
     .action((name: string, options: UndoOptions) => undo(context, options, checkedName(name)));
@@ -104,7 +106,7 @@ async function set(
   name: string,
   file = '-',
 ): Promise<void> {
-  const { restart, allowEmpty, discardPrevious } = options;
+  const { restart, allowEmpty, discardPrevious, force } = options;
   const client = context.connect();
   const value = await readSecret(name, file);
   // If the program that feeds the pipe fails, its empty output must not erase a password.
@@ -113,7 +115,11 @@ async function set(
       `the value of ${name} is empty, and was not stored: say --allow-empty if you mean it`,
     );
   }
-  const how = { restart, ...(discardPrevious && { keepPrevious: false as const }) };
+  const how = {
+    restart,
+    ...(discardPrevious && { keepPrevious: false as const }),
+    ...(force && { force }),
+  };
   const written = await client.setCredential(name, value, how);
   await followValue(context, options, written);
 }

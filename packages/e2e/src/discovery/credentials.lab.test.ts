@@ -80,6 +80,26 @@ describe.each(labSystems)('credentials and an instance that leads on %s', (syste
     expect([...new Set(await lines())]).toEqual([epoch, epoch]);
   });
 
+  test('muster names the lines of an environment file that systemd changes or logs', async () => {
+    const value = 'export A=leak\nB=b # c\nC="a\\nb"\nD=a\\b\nE=\'a\\b # c\'\r\n';
+    const text = '[Service]\nEnvironmentFile=/run/credstore/vars.env\nExecStart=sleep infinity\n';
+    await lab.try(1, 'musterctl credential set vars.env', value);
+    const refused = await lab.try(
+      1,
+      'cd /root; cat >vars.service; musterctl start vars.service',
+      text,
+    );
+    expect(refused.status).toBe(1);
+    expect(refused.stderr.match(/(?<=vars\.env \()\w/g)).toEqual(['A', 'B', 'C', 'D']);
+    await lab.sh(1, 'musterctl start --force /root/vars.service');
+    const machine = await cluster.waitForActive('vars.service', machines, 30_000, 1);
+    const variables = 'xargs -0n1 </proc/$(systemctl show -P MainPID vars)/environ | sed -n /^.=/p';
+    await untilText(() => lab.sh(machine, variables), 'B=b # c\nC=a\\nb\nD=ab\nE=a\\b # c');
+    await untilText(() => lab.sh(machine, 'journalctl -u vars'), /export A=leak/);
+    await cluster.destroy(['vars.service']);
+    await lab.sh(1, 'musterctl credential remove vars.env');
+  });
+
   test('units wait for their credential, and start once when it is set', async () => {
     const api = await cluster.api();
     await api.writeUnits(instances.map((name) => ({ name, file: app, desiredState: 'launched' })));

@@ -82,10 +82,13 @@ export const setCredentialRequest = namedRequest('CredentialRequest', {
   keepPrevious: Type.Optional(
     Type.Boolean({ description: 'false: no undo or rollback is possible.', default: true }),
   ),
+  force: optionalBoolean('Accepts lines that `EnvironmentFile=` would print in the log.'),
 });
 
 export const undoCredentialRequest = namedRequest('CredentialUndoRequest', {
-  force: optionalBoolean('Tries a rolled-back value again.'),
+  force: optionalBoolean(
+    'Tries a rolled-back value again, or one that systemd would print in the log.',
+  ),
 });
 
 export const credentialWrittenResponse = namedObject('CredentialWritten', {
