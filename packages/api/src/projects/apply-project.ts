@@ -103,7 +103,7 @@ export async function planProject(
   const id = hashPlanActions(draft, changes);
   lastPlans.set(snapshot, { reader, id, forecast });
   const secrets = await checkEnvironmentFilesOfRevision(units, draft, { isDryRun: true });
-  const warningsOf = planWarningFinder(draft, secrets.warnings);
+  const warningsOf = planWarningFinder(draft);
   const placements = new Map(preview.units.map((each) => [each.unit, plannedPlacementOf(each)]));
   const plan: ProjectPlanBody = {
     revision: snapshot.revision,
@@ -136,7 +136,9 @@ export async function planProject(
         placement: placements.get(unit) ?? null,
       };
       const ofRestart = preview.warnings?.get(unit) ?? [];
-      return { ...placed, warnings: change.warnings.concat(warningsOf(placed), ofRestart) };
+      const ofSecrets = secrets.warnings.get(unit) ?? [];
+      const warnings = change.warnings.concat(warningsOf(placed), ofRestart, ofSecrets);
+      return { ...placed, warnings };
     }),
     others: preview.others,
     refusals: [...reasonsToRefuseApply(draft, forecast), ...secrets.refusals],

@@ -15,7 +15,6 @@ import { sharedDataDirWarner } from './shared-data.ts';
 /** Returns a function that warns of what a change means for data, routes and the next failover. */
 export function planWarningFinder(
   draft: RevisionDraft,
-  ofSecrets: ReadonlyMap<string, readonly string[]>,
 ): (change: PlannedUnitChangeBody) => string[] {
   const { snapshot, wanted, due, destroyed, predecessors } = draft;
   const hashes = new Map(due.map(({ name, hash }) => [name, hash]));
@@ -68,7 +67,6 @@ export function planWarningFinder(
     ...(peers.get(change.unit) ?? []),
     ...ofPlace(change),
     ...ofFiles(change),
-    ...(ofSecrets.get(change.unit) ?? []),
     ...ofLimits(change.unit),
     ...ofPorts(change.unit, wanted.files.get(hashes.get(change.unit) ?? '')),
     ...[wanted.assetWarnings.get(templateOrName(change.unit)) ?? []].flat(),
