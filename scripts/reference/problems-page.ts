@@ -94,11 +94,11 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'instances-missing':
     'A project has fewer instances than its directory wants, because some were destroyed by hand. Stopped instances and jobs are not reported.',
   'data-restore-unfinished':
-    '`musterctl data restore` has stopped units, and has not started them again. Run it again if it has ended.',
+    '`musterctl data restore` has stopped units and has not started them again, or it waits for something. `musterctl data status` has the details.',
   'data-backup-overdue':
     'The timer of a unit with `Backup=` is missing, is stopped or does not fire, or its job has run for more than 6 hours. A failed backup is `unit-failed` or `job-failed`.',
   'move-unfinished':
-    'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units, and has not started them again yet.',
+    'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units and has not started them again, or it waits for something.',
   'credential-rolled-back':
     'A unit failed with the new value of a secret, so the [previous value](../../guides/secrets.md#rotate-a-secret) is back in use.',
   'rebalance-failed': 'The last rebalance failed.',

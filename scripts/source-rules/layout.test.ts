@@ -15,7 +15,7 @@ const order: Readonly<Record<string, string>> = {
   protocol: 'schemas',
   files: 'stream disk store',
   'cluster-backup': '',
-  api: 'http v1 lists access listen render names timers limits firewall routes credentials files rolling-updates units projects machines data use updates servers backups restores runs local cluster problems notify inspect journals events fleet',
+  api: 'http v1 lists access listen render names timers limits firewall routes credentials files rolling-updates units projects machines use updates servers backups restores runs data local cluster problems notify inspect journals events fleet',
   host: 'runtime config state-files machine',
   provision: 'names credentials files probes nftables isolation firewall',
   data: 'scripts machine operations',
@@ -24,7 +24,7 @@ const order: Readonly<Record<string, string>> = {
   membership: 'setup address join restore',
   daemon: 'service-manager presence reload',
   'project-files': 'disk directory environments compose',
-  cli: 'args output connection help progress files environments compose file-changes units runs data-move data-restore projects sync updates servers setup backups lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
+  cli: 'args output connection help progress files environments compose file-changes units runs data-operations projects sync updates servers setup backups lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
   web: 'model live parts views',
 };
 

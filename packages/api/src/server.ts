@@ -6,6 +6,8 @@ import { lacksMajority, quorumStatusOf } from '@muster/core/recovery';
 import { caFingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { AccessGate } from './access/gate.ts';
+import { remoteDataMachines } from './data/machines.ts';
+import { runDataOperations } from './data/run-operations.ts';
 import { storeMergedAssets } from './files/merge-assets.ts';
 import type { AssetMerge } from './files/merge-assets.ts';
 import { fleetErrorBody } from './fleet/errors.ts';
@@ -68,7 +70,7 @@ export interface ApiServer {
   setFleetTokenLimit(limit: number): void;
   /** Runs the command of a loaded unit for this musterd, wherever the unit is. It never rejects. */
   runOwnCommand(command: UnitCommandRequest): Promise<ExecResult>;
-  /** Carries out `apply --atomic` for a leader, until the signal aborts. It never rejects. */
+  /** Carries out `apply --atomic` and the operations on data for a leader, until the signal aborts. It never rejects. */
   whileLeading(
     view: Pick<ClusterView, 'snapshot' | 'onChange'>,
     signal: AbortSignal,
@@ -177,10 +179,13 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       return bound;
     },
     runOwnCommand: (command) => runUnitCommand(options, command),
-    whileLeading: (view, signal) => {
+    whileLeading: async (view, signal) => {
       const mergeAssets = (merges: readonly AssetMerge[]) =>
         storeMergedAssets({ ...options, signal }, merges, undefined);
-      return undoFailedRevisions({ ...options, mergeAssets }, view, signal);
+      await Promise.all([
+        undoFailedRevisions({ ...options, mergeAssets }, view, signal),
+        runDataOperations({ ...options, machines: remoteDataMachines(options) }, view, signal),
+      ]);
     },
     setFleetTokenLimit: (limit) => fleet.setTokenLimit(limit),
     close,

@@ -29,6 +29,7 @@ import { tokenAndCertClient } from './access-client.ts';
 import { ApiError, nullOnStatus } from './api-error.ts';
 import { unitPath } from './calls.ts';
 import type { RequestFunctions } from './calls.ts';
+import { dataOperationClient } from './data-client.ts';
 import { discoveryClient } from './discovery-client.ts';
 import { UnreachableError } from './endpoint.ts';
 import { clusterListClient } from './list-client.ts';
@@ -128,6 +129,7 @@ function clientOver(
   const postUnits = unitFilePoster(calls, bundles.bundles);
   return {
     ...tokenAndCertClient(calls),
+    ...dataOperationClient(calls),
     ...discoveryClient(calls),
     ...machineAdminClient(calls),
     ...projectClient(calls, postUnits),

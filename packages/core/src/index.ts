@@ -126,6 +126,15 @@ export type { ProcessExit } from './model/exit-status.ts';
 export { knowsFeature, machinesTooOldFor } from './model/feature-versions.ts';
 export type { VersionedFeature } from './model/feature-versions.ts';
 export type { StickyPin, StickyPinFields } from './model/pin.ts';
+export {
+  canCancelDataOperation,
+  dataOperationCommand,
+  dataOperationHelperPrefix,
+  dataOperationKinds,
+  dataOperationPhases,
+  dataOperationResults,
+} from './model/data-operation.ts';
+export type { DataOperation, DataOperationState } from './model/data-operation.ts';
 export { dataMoveHelperPrefix } from './model/pin.ts';
 export { localDataMounts, stateDirectoriesOf } from './options/sticky.ts';
 export { unique } from './options/option-values.ts';

@@ -1,2 +1,25 @@
-export { dataMoveScript } from './scripts/move-script.ts';
-export { dataRestoreScript } from './scripts/restore-script.ts';
+export {
+  clientHelperFile,
+  clientHelperName,
+  helperFile,
+  parseClientHelper,
+} from './operations/helper-units.ts';
+export {
+  ContactLostError,
+  LockRefusedError,
+  MachineAbsentError,
+  StepKilledError,
+} from './operations/host.ts';
+export type {
+  DataCluster,
+  DataOperationHost,
+  DataScript,
+  DataSteps,
+  StoredUnitFile,
+} from './operations/host.ts';
+export { DataMove } from './operations/move.ts';
+export { DataRestore } from './operations/restore.ts';
+export { chooseSnapshot, matchSnapshot, parseSnapshots } from './operations/snapshots.ts';
+export type { DataSnapshot } from './operations/snapshots.ts';
+export { inheritedState, initialState } from './operations/state.ts';
+export { DataStepRunner } from './operations/step-runner.ts';

@@ -51,6 +51,7 @@ import { encodeMaintenance, encodeUpdateGroup } from './records/maintenance-code
 import { encodeRequestedMoves, encodeRebalance } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
 import { pinsWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
+import { encodeDataOperation } from './records/data-operation-codec.ts';
 import { encodePackageUpdates } from './records/package-codec.ts';
 import { CompactedError, get, inChunks, singleKeyRange, put, getKey } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
@@ -61,6 +62,8 @@ import { recordOrWarn } from './records/kind.ts';
 interface UnitRegistryOptions extends StoreContext {
   readonly view: SharedClusterView;
   readonly history: RecordHistory;
+  /** A key and its mod revision, which every write compares too. */
+  readonly alsoExpect?: readonly [key: string, modRevision: number];
 }
 
 const getsPerTxn = 100;
@@ -77,6 +80,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
   readonly policy: UnitRegistry['policy'];
   readonly restores: UnitRegistry['restores'];
   readonly bundles: UnitRegistry['bundles'];
+  readonly dataOperations: UnitRegistry['dataOperations'];
   readonly #options: UnitRegistryOptions;
   readonly #hold: RestoreHoldGuard;
   readonly projects: ProjectRegistry;
@@ -101,6 +105,17 @@ export class EtcdUnitRegistry implements UnitRegistry {
     this.projects = projectRegistry(options, { plain, ofUnits: this.#changeUnits.bind(this) });
     this.bundles = new EtcdBundleRegistry({ keys, read: this.#readTrusted.bind(this), write: one });
     this.history = options.history;
+    this.dataOperations = {
+      write: (unit, operation, expect) =>
+        one(recordWrite(keys.dataOperation(unit), expect, operation, encodeDataOperation)),
+      whileUnchanged: ({ unit, modRevision }) =>
+        new EtcdUnitRegistry({ ...options, alsoExpect: [keys.dataOperation(unit), modRevision] }),
+      isFromBackup: ({ requestedAt }, { restore }) => {
+        // A machine that has joined since cannot tell, and takes the safe side.
+        const { acceptedAt = 0 } = options.identity.acceptance();
+        return requestedAt < Math.max(restore?.firstRevision ?? 0, acceptedAt);
+      },
+    };
   }
 
   async units(
@@ -270,11 +285,15 @@ export class EtcdUnitRegistry implements UnitRegistry {
   }
 
   async #write(
-    changes: readonly ConditionalWrite[],
+    wanted: readonly ConditionalWrite[],
     changesUnits = false,
     onlyStops = false,
   ): Promise<readonly WriteOutcome[]> {
-    const { store, identity, keys } = this.#options;
+    const { store, identity, keys, alsoExpect } = this.#options;
+    const changes =
+      alsoExpect === undefined
+        ? wanted
+        : wanted.map((each) => ({ ...each, expect: new Map([...each.expect, alsoExpect]) }));
     await identity.ensure();
     const fence = identity.fence();
     const guard = changesUnits ? await this.#hold.compare(onlyStops) : undefined;

@@ -5,18 +5,29 @@ import {
   unitsTiedTo,
   unitsWithBackup,
 } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import type { DataBackupsBody } from '@muster/protocol';
+import type { ClusterSnapshot, DataOperation } from '@muster/core';
+import type { DataBackupsBody, DataOperationBody } from '@muster/protocol';
 import {
   dataBackupsResponse,
+  dataOperationCancelQuery,
+  dataOperationRequest,
+  dataOperationsResponse,
+  dataOperationStoredResponse,
   dataRestorePlanResponse,
   dataRestoreQuery,
 } from '@muster/protocol/schemas/data-schemas';
+import { addAuditFields } from '../http/audit.ts';
+import { writeContextOf } from '../http/context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
-import { validateQuery } from '../v1/check-body.ts';
+import { readValidJson, validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { unitNameInPath } from '../v1/read-request.ts';
 import { planDataRestore } from './plan-data-restore.ts';
+import {
+  cancelDataOperation,
+  requestDataOperation,
+  withoutOperationOf,
+} from './request-operation.ts';
 
 export const dataOperations: OperationsByPath = {
   '/v1/data-backups': {
@@ -35,13 +46,91 @@ export const dataOperations: OperationsByPath = {
       errors: ['not-found', 'not-now', 'older-version'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
-        const { machine } = validateQuery(dataRestoreQuery, exchange.query);
+        const { machine, repeat } = validateQuery(dataRestoreQuery, exchange.query);
         const snapshot = (await context.units.cluster()).snapshot();
-        return planDataRestore(snapshot, context.explainer, name, machine);
+        const seen = repeat === 'true' ? withoutOperationOf(snapshot, name) : snapshot;
+        return planDataRestore(seen, context.explainer, name, machine);
+      },
+    },
+  },
+  '/v1/data-operations': {
+    GET: {
+      ...snapshotGetOperation(
+        'Lists the latest move with data or restore of each unit, until a week after its end.',
+        dataOperationsResponse,
+        (snapshot) => ({
+          revision: snapshot.revision,
+          operations: [...snapshot.dataOperations.values()].map(renderOperation),
+        }),
+      ),
+      // An error may quote the output of restic or of `RestoreCommand=`.
+      roles: [],
+    },
+  },
+  '/v1/units/{name}/data-operation': {
+    POST: {
+      changesUnits: true,
+      summary: 'Asks the leader to move a unit with its data, or to restore its data.',
+      description:
+        'If the same operation is under way, it is returned. One that has failed halfway is continued.',
+      body: dataOperationRequest,
+      responses: { 200: dataOperationStoredResponse },
+      errors: [
+        'conflict',
+        'machine-unreachable',
+        'not-found',
+        'not-now',
+        'older-version',
+        'store-full',
+      ],
+      handle: async (exchange, context) => {
+        const name = unitNameInPath(exchange);
+        const request = await readValidJson(exchange, dataOperationRequest);
+        addAuditFields(exchange.req, request);
+        const writer = writeContextOf(exchange, context);
+        const { revision, operation } = await requestDataOperation(writer, name, request);
+        return { revision, operation: operation && renderOperation(operation) };
+      },
+    },
+    DELETE: {
+      summary: 'Asks the leader to undo a move with data or a restore, unless it is too late.',
+      query: dataOperationCancelQuery,
+      responses: { 200: dataOperationStoredResponse },
+      errors: ['conflict', 'not-found', 'not-now', 'store-full'],
+      handle: async (exchange, context) => {
+        const name = unitNameInPath(exchange);
+        const force = validateQuery(dataOperationCancelQuery, exchange.query).force === 'true';
+        addAuditFields(exchange.req, { force });
+        const writer = writeContextOf(exchange, context);
+        const { revision, operation } = await cancelDataOperation(writer, name, force);
+        return { revision, operation: operation && renderOperation(operation) };
       },
     },
   },
 };
+
+function renderOperation(operation: DataOperation): DataOperationBody {
+  const { unit, kind, requestedAt, origin, to, phase, units, launched, oldData } = operation;
+  return {
+    unit,
+    kind,
+    requestedAt,
+    by: origin.by,
+    at: origin.at ?? null,
+    from: operation.from ?? null,
+    to,
+    snapshot: operation.snapshot ?? null,
+    phase,
+    units,
+    launched,
+    oldData,
+    messages: operation.messages,
+    bytes: operation.bytes ?? null,
+    waitsFor: operation.waitsFor ?? null,
+    result: operation.result ?? null,
+    error: operation.error ?? null,
+  };
+}
 
 function renderBackups(snapshot: ClusterSnapshot, now: number): DataBackupsBody {
   const backups = unitsWithBackup(snapshot).flatMap((unit) => {

@@ -13,6 +13,7 @@ import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
+import { dataOperationRefusal } from '../machines/data-operation-refusal.ts';
 import { sharedDirectoryRefusal } from '../machines/plan-data-move.ts';
 import { plannedPlacementOf } from '../projects/placements.ts';
 
@@ -37,6 +38,8 @@ export function planDataRestore(
     optionValues(currentFileOf(snapshot, helper), 'X-Move', 'Unit').includes(name);
   const move = [...snapshot.units.keys()].find(isMoving);
   if (move !== undefined) refuse(`a move is unfinished; finish it, or destroy ${move}`);
+  const busy = dataOperationRefusal(snapshot, units);
+  if (busy !== null) refuse(busy);
   const isPresent = (id: string): boolean => snapshot.machines.has(id);
   const sticky = units.filter((unit) => currentFactsOf(snapshot, unit).isSticky);
   const pinned = [snapshot.pins.get(name)?.machine ?? ''].find(isPresent);

@@ -37,6 +37,7 @@ import {
   unitNameInPath,
 } from '../v1/read-request.ts';
 import { machineNamesWithoutEtcd, renderMachineNames } from './machine-names.ts';
+import { assertNoRunningDataOperation } from './data-operation-refusal.ts';
 import { requestUnitMove } from './move-unit.ts';
 import { renderPins } from './pins.ts';
 import { planDataMove } from './plan-data-move.ts';
@@ -161,6 +162,7 @@ export const machineOperations: OperationsByPath = {
         const name = unitNameInPath(exchange);
         const { machine, ...consent } = await readValidJson(exchange, requests.moveRequest);
         const writer = writeContextOf(exchange, context);
+        assertNoRunningDataOperation((await context.units.cluster()).snapshot(), name);
         const body = await requestUnitMove(writer, name, machine, consent);
         sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },

@@ -15,6 +15,7 @@ import { noteAgainstPin } from '@muster/core/recovery';
 import type { DataMovePlanBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
+import { dataOperationRefusal } from './data-operation-refusal.ts';
 import { jobsRunAgainByMove } from './move-unit.ts';
 
 /**
@@ -33,6 +34,8 @@ export function planDataMove(
   assertFeatureSupported(snapshot, 'dataMoves');
   if (!factsOf(name).isSticky)
     throw refusal('it lacks Sticky=yes; add that, or name the sticky unit that it follows');
+  const busy = dataOperationRefusal(snapshot, [name]);
+  if (busy !== null) throw refusal(busy);
   const [holder] = holderAssignmentsOf(snapshot, name);
   if (holder === undefined) throw refusal('it is on no machine; load it, or see musterctl explain');
   if (noteAgainstPin(snapshot, name) !== null)

@@ -149,7 +149,7 @@ function programOf({ work }: ExecRequest): string | null {
 const machinesAtOnce = 32;
 
 /** Stops a unit's runs on all machines, because a run stays when its unit moves or is destroyed. */
-async function stopRuns(
+export async function stopRuns(
   context: RemoteRunContext,
   { name, only }: { readonly name: string; readonly only: string | undefined },
   signal: AbortSignal,

@@ -98,6 +98,7 @@ class View {
       bundleReplicas: null,
       restore: null,
       releases: new Map(),
+      dataOperations: new Map(),
       updateGroups: new Map(),
       packageUpdates: new Map(),
       limits: new Map(),

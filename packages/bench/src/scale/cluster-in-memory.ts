@@ -144,6 +144,7 @@ export class ClusterInMemory {
       bundleReplicas: null,
       restore: null,
       releases: new Map(),
+      dataOperations: new Map(),
       updateGroups: new Map(),
       packageUpdates: new Map(),
       limits: new Map(),

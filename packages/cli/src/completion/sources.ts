@@ -105,6 +105,7 @@ export const operandCompletionSources: Readonly<
   drain: [[machinesThat(({ task }) => task === null)]],
   move: [[units((unit) => isPlaced(unit) || isPinned(unit))], [machines]],
   'data list': [[units(isPinned)]],
+  'data cancel': [[units(isPinned)]],
   'data backup': [[units(isPinned)]],
   'data restore': [[units(isPinned)]],
   reboot: [[machines]],

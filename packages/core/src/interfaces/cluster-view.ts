@@ -1,3 +1,4 @@
+import type { DataOperation } from '../model/data-operation.ts';
 import type { Address } from '../model/address.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
@@ -98,6 +99,8 @@ export interface ClusterSnapshot {
   readonly updateGroups: ReadonlyMap<string, UpdateGroup>;
   /** The installation of packages, by update group. */
   readonly packageUpdates: ReadonlyMap<string, PackageUpdates>;
+  /** The latest move with data or restore of each unit. */
+  readonly dataOperations: ReadonlyMap<string, DataOperation>;
   readonly projects: ReadonlyMap<string, Project>;
   /** The limits, by project. `allProjectLimits` adds the projects whose record is corrupt. */
   readonly limits: ReadonlyMap<string, StoredLimits>;

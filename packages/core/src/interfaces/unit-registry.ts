@@ -16,7 +16,8 @@ import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Restore } from '../recovery/restore.ts';
 import type { KeptCopy, KeptReleaseWrite } from '../recovery/kept.ts';
-import type { ClusterView } from './cluster-view.ts';
+import type { DataOperation } from '../model/data-operation.ts';
+import type { ClusterSnapshot, ClusterView } from './cluster-view.ts';
 import type { NotifySettings, OngoingAlert, AlertWebhookUrls } from '../model/notify.ts';
 import type { Digest, Bundle } from '../model/bundle.ts';
 
@@ -186,6 +187,16 @@ export interface UnitRegistry {
   readonly projects: ProjectRegistry;
   readonly restores: RestoreRegistry;
   readonly bundles: BundleRegistry;
+  readonly dataOperations: DataOperationRegistry;
+}
+
+interface DataOperationRegistry {
+  /** Writes the operation of a unit, or removes it if `operation` is null. */
+  write(unit: string, operation: DataOperation | null, expect: Revision): Promise<UnitWriteResult>;
+  /** Returns a registry whose writes also have a conflict if this record has changed. */
+  whileUnchanged(operation: DataOperation): UnitRegistry;
+  /** Whether etcd was restored after the operation was requested, by muster or by its operator. */
+  isFromBackup(operation: DataOperation, snapshot: ClusterSnapshot): boolean;
 }
 
 /** The settings of notifications. All methods throw {StoreUnavailableError}. */

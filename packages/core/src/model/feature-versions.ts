@@ -35,6 +35,7 @@ const firstVersions = {
   routeReuse: 19,
   errorLimit: 19,
   unitData: 20,
+  dataOperations: 21,
   setupPackages: 21,
 } as const;
 

@@ -6,6 +6,7 @@ import {
   findOverdueDataBackups,
   findUnfinishedDataRestores,
 } from './data-problems.ts';
+import { withDataOperations } from './data-operation-problems.ts';
 import { findFailedChanges } from './rolling-update-problems.ts';
 import {
   findDifferingImages,
@@ -158,8 +159,8 @@ const finders = {
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
   'instances-missing': findMissingInstances,
-  'move-unfinished': findUnfinishedDataMoves,
-  'data-restore-unfinished': findUnfinishedDataRestores,
+  'move-unfinished': withDataOperations('move', findUnfinishedDataMoves),
+  'data-restore-unfinished': withDataOperations('restore', findUnfinishedDataRestores),
   'credential-rolled-back': ({ snapshot: { credentials } }) =>
     [...credentials.values()].flatMap(({ name, rollback, origin }) => {
       if (rollback === undefined) return [];

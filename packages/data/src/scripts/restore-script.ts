@@ -14,6 +14,7 @@ export const dataRestoreSteps = [
   'guard',
   'set-aside',
   'install',
+  'sync',
   'release',
   'discard',
 ] as const;

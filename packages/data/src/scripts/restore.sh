@@ -144,7 +144,6 @@ step_install() {
 
 # Takes units.
 step_release() {
-  sync
   remove_guards "$@"
 }
 
@@ -163,6 +162,7 @@ case $STEP in
   guard) exclusively step_guard "$@" ;;
   set-aside) exclusively step_set_aside "$@" ;;
   install) exclusively step_install "$@" ;;
+  sync) sync ;;
   release) exclusively step_release "$@" ;;
   discard) exclusively step_discard "$@" ;;
   *) fail "unknown step: $STEP" ;;

@@ -40,7 +40,7 @@ MinReadySec=0
 DiskMax=32M
 Backup=2099-01-01
 BackupCommand=test -e /opt/write; test ! -e refuse; sqlite3 -cmd '.timeout 9000' log.db '.backup dump.db'
-RestoreCommand=rm -f log.db*; mv dump.db log.db
+RestoreCommand=test ! -e /srv/refuse; rm -f log.db*; mv dump.db log.db
 `,
   '/srv/wiki/compose.yaml': `name: wiki
 volumes: { data: , shared: }
@@ -76,12 +76,23 @@ const snapshots = async (): Promise<{ id: string; series: string }[]> =>
   JSON.parse(await ctl('data list log -o json'));
 const untilHealthy = () => untilText(() => ctl('status --exit-code >&2 && echo fine'), 'fine');
 
-/** Begins a restore of the SQLite service, and kills musterctl when it prints this text. */
-async function killRestore(line: string, ...flags: string[]): Promise<void> {
+/** Begins a restore of the SQLite service, kills musterctl at this text, and waits for the end. */
+async function killRestore(line: string): Promise<void> {
   const args = ['--endpoint', `unix:${cluster.at(1).socket}`, 'data', 'restore', '-y', 'log'];
-  const child = spawn(process.execPath, ['dist/musterctl.cjs', ...args, ...flags]);
+  const child = spawn(process.execPath, ['dist/musterctl.cjs', ...args]);
   child.stderr.on('data', (text) => String(text).includes(line) && child.kill('SIGKILL'));
   expect(await once(child, 'close')).toEqual([null, 'SIGKILL']);
+  await untilText(() => ctl('data status'), /log.service .* done/);
+  await cluster.wait(['log.service'], { until: 'launched' });
+}
+
+/** Leaves a restore of the SQLite service on the first machine unfinished. */
+async function failRestore(): Promise<void> {
+  await lab.sh(1, 'touch /srv/refuse');
+  await expect(ctl(`data restore --yes --to ${cluster.at(1).name} log`)).rejects.toThrow(
+    'the units stay stopped',
+  );
+  await lab.sh(1, 'rm /srv/refuse');
 }
 
 beforeAll(async () => {
@@ -146,7 +157,7 @@ test('a failed dump and a repository on the same disk give no snapshot [nightly]
 
 test('a restore that was given up on a machine does not block a move there [nightly]', async () => {
   const [one, two] = [cluster.at(1).name, cluster.at(2).name];
-  await killRestore('Running', '--to', one);
+  await failRestore();
   await expect(ctl(`move --with-data log ${two}`)).rejects.toThrow(
     'restore of its data is unfinished',
   );
@@ -160,7 +171,7 @@ test('a restore that was given up on a machine does not block a move there [nigh
 test('after the loss of their machine, one command brings each back', async () => {
   await lab.kill(2);
   await untilText(() => ctl('status'), /musterctl data restore log.service/);
-  await ctl('data restore --yes log');
+  await killRestore('Downloading');
   expect(await oldRows()).toBeGreaterThanOrEqual(confirmed);
   expect(await sqlite('INSERT INTO rows VALUES (0); PRAGMA integrity_check')).toBe('ok');
   await lab.sh(1, 'mountpoint /var/lib/private/log');
@@ -202,18 +213,17 @@ describe('[nightly]', () => {
   });
 
   test('nobody can start a unit whose restore is unfinished', async () => {
-    await killRestore('The old data');
+    await failRestore();
     expect(await ctl('status')).toContain('The restore of log.service is unfinished');
     await expect(ctl('start log')).rejects.toThrow(/assert/i);
     await ctl('data restore --yes log');
   });
 
   for (const line of ['Downloading', 'Stopping', 'The old data', 'Running', 'Starting']) {
-    test(`a restore that is killed at "${line}" can be run again`, async () => {
+    test(`the cluster finishes a restore whose musterctl is killed at "${line}"`, async () => {
       const note = `written before ${line}`;
       await ctl(`run log -- sh -c 'echo ${note} >note'`);
       await killRestore(line);
-      await ctl('data restore --yes log');
       expect(await oldRows()).toBeGreaterThanOrEqual(confirmed);
       await lab.sh(1, `grep -l '${note}' /var/lib/private/log.replaced-*`);
       expect(await lab.sh(1, 'journalctl -u log -o cat')).not.toContain('begins with 0');
@@ -223,8 +233,6 @@ describe('[nightly]', () => {
 
   test('backups after an empty start expire their own snapshots, and no others', async () => {
     const [good] = await snapshots();
-    await killRestore('Stopping', '--empty');
-    await expect(ctl('data restore --yes log')).rejects.toThrow('an empty start is unfinished');
     await ctl('data restore --yes --empty log');
     await untilText(async () => `${await oldRows()}`, '0');
     await ctl('data backup log');

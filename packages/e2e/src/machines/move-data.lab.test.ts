@@ -89,6 +89,16 @@ async function move(step = '', act: (child: ChildProcess) => unknown = () => {})
   return { status, output };
 }
 
+/** Makes the source's checksum wait, so that the move cannot pass the point of no return. */
+async function holdVerification(): Promise<void> {
+  await putFiles(lab, pin, {
+    '/usr/local/bin/tar': '#!/bin/sh\nwhile [ -e "$0" ]; do sleep 0.1; done; exec /bin/tar "$@"\n',
+  });
+  await lab.sh(pin, 'chmod +x /usr/local/bin/tar');
+}
+
+const resumeVerification = (): Promise<string> => lab.sh(pin, 'rm /usr/local/bin/tar');
+
 const ended = (status: number, text: string) => ({ status, output: expect.stringContaining(text) });
 const mainPid = (): Promise<string> => lab.sh(pin, 'systemctl show -P MainPID db@1');
 
@@ -164,28 +174,32 @@ test('if the disk fills during the last copy, the unit starts on its old machine
 });
 
 test('after Ctrl-C the unit starts on its old machine [nightly]', async () => {
-  expect(await move('Stopping', (child) => child.kill('SIGINT'))).toEqual(ended(130, 'again'));
+  await holdVerification();
+  expect(await move('Verifying', (child) => child.kill('SIGINT'))).toEqual(ended(130, 'again'));
+  await resumeVerification();
   await expectWhole();
 });
 
 test('the move gives up if somebody starts the unit meanwhile [nightly]', async () => {
-  const start = async (child: ChildProcess): Promise<void> => {
-    child.kill('SIGSTOP');
+  const start = async (): Promise<void> => {
     await lab.musterctl(['start', 'db@1']);
-    child.kill('SIGCONT');
+    await resumeVerification();
   };
-  expect(await move('Copying the last', start)).toEqual(ended(1, 'again'));
+  await holdVerification();
+  expect(await move('Verifying', start)).toEqual(ended(1, 'again'));
   await expectWhole();
 });
 
-test('a move that is killed at each step in turn is finished by the same command [nightly]', async () => {
-  const kill = (child: ChildProcess) => child.kill('SIGKILL');
-  for (const step of ['Copying /', 'Stopping', 'Copying the last', 'Verifying'])
-    await move(step, kill);
-  // On a busy computer, the signal may arrive only in the next step.
-  const { output } = await move('Moving', kill);
-  if (!output.includes('Starting')) await move('Starting', kill);
-  expect(await move()).toEqual(ended(0, `db@1.service is on ${cluster.at(other()).name}`));
+test.each([
+  ['Copying /', '[nightly]'],
+  ['Stopping', ''],
+  ['Copying the last', '[nightly]'],
+  ['Verifying', '[nightly]'],
+  ['Moving', '[nightly]'],
+  ['Starting', '[nightly]'],
+])('the cluster finishes a move whose musterctl is killed at "%s" %s', async (step) => {
+  await move(step, (child) => child.kill('SIGKILL'));
+  await untilText(() => lab.sh(1, 'musterctl data status'), /db@1.service .* done/);
   await cluster.wait(['db@1.service', 'job.timer'], { until: 'launched' });
   await expectMoved();
 });

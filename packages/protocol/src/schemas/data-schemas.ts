@@ -1,7 +1,26 @@
 import * as Type from '@sinclair/typebox';
-import { backupMethods } from '@muster/core';
+import {
+  backupMethods,
+  dataOperationKinds,
+  dataOperationPhases,
+  dataOperationResults,
+} from '@muster/core';
 import { machine, snapshotResponse } from './common-responses.ts';
-import { enumOf, nullable, nullableObject, objectList, stringList, uint } from './schema.ts';
+import { switchParameter } from './queries.ts';
+import { machineId } from './requests.ts';
+import {
+  enumOf,
+  namedObject,
+  namedRequest,
+  nullable,
+  nullableObject,
+  nullableString,
+  nullableUint,
+  objectList,
+  optionalUint,
+  stringList,
+  uint,
+} from './schema.ts';
 
 export const dataBackupsResponse = snapshotResponse('DataBackups', {
   backups: Type.Array(
@@ -17,7 +36,10 @@ export const dataBackupsResponse = snapshotResponse('DataBackups', {
   ),
 });
 
-export const dataRestoreQuery = Type.Object({ machine: Type.Optional(machine) });
+export const dataRestoreQuery = Type.Object({
+  machine: Type.Optional(machine),
+  repeat: switchParameter("`true`: the unit's own unfinished operation is no obstacle."),
+});
 
 export const dataRestorePlanResponse = Type.Object({
   machine,
@@ -36,4 +58,59 @@ export const dataRestorePlanResponse = Type.Object({
     bytes: uint(),
   }),
   restoreCommand: nullable(Type.String()),
+});
+
+const dataOperation = namedObject('DataOperation', {
+  unit: Type.String(),
+  kind: enumOf(dataOperationKinds),
+  requestedAt: uint({ description: 'A revision that tells the operations of one unit apart.' }),
+  by: Type.String(),
+  at: nullableUint('When it was requested, in ms since the epoch.'),
+  from: nullableString('The machine that a move takes the data from.'),
+  to: machine,
+  snapshot: nullableString('The snapshot of a restore, or `empty`.'),
+  phase: enumOf(dataOperationPhases, {
+    description: 'It can be canceled in `copying` and `stopped`.',
+  }),
+  units: stringList('The units that share the machine.'),
+  launched: stringList('The units that it has stopped, and launches at its end.'),
+  oldData: stringList('The paths under which a move has left the data on `from`.'),
+  messages: stringList('The steps and warnings so far.'),
+  bytes: nullableUint('How much the current step has transferred.'),
+  waitsFor: nullableString('Why it makes no progress.'),
+  result: nullable(enumOf(dataOperationResults), {
+    description:
+      'Null while the leader works on it. With a result and another phase than `over`, it has to be repeated or ended by force.',
+  }),
+  error: nullable(Type.String()),
+});
+
+export const dataOperationsResponse = snapshotResponse('DataOperations', {
+  operations: Type.Array(dataOperation),
+});
+
+export const dataOperationRequest = namedRequest('DataOperationRequest', {
+  kind: enumOf(dataOperationKinds),
+  machine: machineId,
+  snapshot: Type.Optional(
+    Type.String({
+      pattern: '^(?:[0-9a-f]{64}|empty)$',
+      description: 'For a restore: the full id of a snapshot, or `empty`.',
+      fault: () => 'must be the full id of a snapshot, or "empty"',
+    }),
+  ),
+  timeoutMs: optionalUint('Limits each wait for units, but not the copying.'),
+});
+
+export const dataOperationStoredResponse = Type.Object({
+  revision: uint(),
+  operation: nullable(dataOperation, {
+    description: 'Null if the unit of a move is on that machine already.',
+  }),
+});
+
+export const dataOperationCancelQuery = Type.Object({
+  force: switchParameter(
+    '`true`: ends it at once, and leaves the units and their data as they are.',
+  ),
 });

@@ -17,7 +17,7 @@ const journalTime = Type.Optional(
 );
 
 /** A parameter that is `true` or `false`, and false if it is absent. */
-function switchParameter(description: string) {
+export function switchParameter(description: string) {
   const fault = (value: unknown) => `must be true or false, not ${quoted(value)}`;
   return Type.Optional(enumOf(['true', 'false'], { description, default: 'false', fault }));
 }

@@ -91,6 +91,12 @@ test.each([
   ['moves', keys.moves, '/muster/moves', { type: 'moves' }],
   ['a home', keys.home('x'), '/muster/home/x', { type: 'home', unit: 'x' }],
   ['limits', keys.limits('p'), '/muster/limits/p', { type: 'limits', project: 'p' }],
+  [
+    'dataOperation',
+    keys.dataOperation('a.service'),
+    '/muster/data-operation/a.service',
+    { type: 'dataOperation', unit: 'a.service' },
+  ],
   ['packages', keys.packages('g'), '/muster/packages/g', { type: 'packages', group: 'g' }],
   ['a group', keys.updates('g'), '/muster/updates/g', { type: 'updates', group: 'g' }],
   ['a project', keys.project('p'), '/muster/project/p', { type: 'project', project: 'p' }],

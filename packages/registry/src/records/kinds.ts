@@ -4,6 +4,7 @@ import { parseHolder } from './access-codec.ts';
 import { parseRollingUpdate } from './rolling-update-codec.ts';
 import { parseAudit } from './audit-codec.ts';
 import * as codec from './codec.ts';
+import { parseDataOperation } from './data-operation-codec.ts';
 import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
@@ -60,6 +61,9 @@ export const recordKinds = {
     field: 'pins',
     changed: 'units',
     hasEvents,
+  }),
+  dataOperation: namedRecordKind(['data-operation', 'unit'], parseDataOperation, {
+    field: 'dataOperations',
   }),
   runs: namedRecordKind(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
   timer: namedRecordKind(['timer', 'unit'], (_, s) => parseTimer(s), { field: 'timers' }),

@@ -20,6 +20,7 @@ import { encodeRuns } from './run-codec.ts';
 import { encodeUnitState } from './state-codec.ts';
 import { encodeTimer } from './timer-codec.ts';
 import { encodeBundleReplicas, encodeBundle } from './bundle-codec.ts';
+import { encodeDataOperation } from './data-operation-codec.ts';
 import { encodePackageUpdates } from './package-codec.ts';
 import type { Delete, Put } from '../store/store.ts';
 
@@ -67,6 +68,7 @@ const encoders: {
   loss: codec.encodeLoss,
   told: String,
   updates: encodeUpdateGroup,
+  dataOperation: encodeDataOperation,
   packages: encodePackageUpdates,
   project: encodeProject,
   limits: encodeLimits,

@@ -91,6 +91,7 @@ export class PlacedCluster {
         await this.beforeWrite();
         return units.writeMoves(moves, expect);
       },
+      dataOperations: units.dataOperations,
       noteRun: (entry) => units.noteRun(entry),
       cluster: () => {
         this.views += 1;

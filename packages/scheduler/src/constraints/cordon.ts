@@ -1,4 +1,4 @@
-import { dataMoveHelperPrefix } from '@muster/core';
+import { dataMoveHelperPrefix, dataOperationHelperPrefix } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { Constraint } from './constraint.ts';
 
@@ -11,7 +11,9 @@ export const cordonConstraint: Constraint = {
     const { lostAddress } = machine;
     if (maintenance === null && lostAddress === undefined) return null;
     // The helper of `move --with-data` has to reach the data on a drained machine.
-    if (name.startsWith(dataMoveHelperPrefix) && requirements.isGlobal && !confinedIn) return null;
+    const isHelper =
+      name.startsWith(dataMoveHelperPrefix) || name.startsWith(dataOperationHelperPrefix);
+    if (isHelper && requirements.isGlobal && !confinedIn) return null;
     const { cordon: by, task } = maintenance ?? {};
     const isDrained = task !== undefined;
     if (hasPlace(snapshot, name, id) || isGoingBack(snapshot, name, id)) return null;

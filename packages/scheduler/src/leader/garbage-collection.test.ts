@@ -55,6 +55,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     bundleReplicas: null,
     restore: null,
     releases: new Map(),
+    dataOperations: new Map(),
     updateGroups: new Map(),
     packageUpdates: new Map(),
     limits: new Map(),

@@ -279,6 +279,7 @@ export class PlannedCluster {
       restore: null,
       releases: new Map(),
       limits: this.limits,
+      dataOperations: new Map(),
       updateGroups: this.updateGroups,
       packageUpdates: new Map(),
       ...this.#projects,

@@ -6,8 +6,9 @@ import { CommandFailedError } from '../../args/errors.ts';
 import { assertFreshResponse } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
-import { restoreData } from '../../data-restore/restore-data.ts';
-import { listSnapshots } from '../../data-restore/snapshots.ts';
+import { listSnapshots } from '../../data-operations/list-snapshots.ts';
+import { cancelOperation, listOperations } from '../../data-operations/manage-operations.ts';
+import { restoreData } from '../../data-operations/restore-data.ts';
 import { dataBackupText } from '../../output/backup-lines.ts';
 import type { DataBackup } from '../../output/backup-lines.ts';
 import { yesOption } from '../../output/confirm.ts';
@@ -56,6 +57,19 @@ export function defineDataVerb(data: Command, context: CommandContext): void {
     .addOption(yesOption())
     .action((unit: string, _: unknown, verb: Command) =>
       restore(context, unit, verb.optsWithGlobals<RestoreOptions>()),
+    );
+  data
+    .command('status')
+    .description('show the latest moves with data and restores')
+    .addOption(textFormatOption())
+    .action(() => listOperations(context));
+  data
+    .command('cancel')
+    .description('cancel a move with data or a restore')
+    .argument('<unit>', 'a unit that "data status" lists')
+    .option('--force', 'end it at once, and leave the units and their data as they are')
+    .action((unit: string, _: unknown, verb: Command) =>
+      cancelOperation(context, unitNameOf(unit), verb.optsWithGlobals()),
     );
 }
 

@@ -6,7 +6,7 @@ import { escapeControls } from '@muster/core';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
-import { moveWithData } from '../../data-move/move-with-data.ts';
+import { carryOutDataOperation } from '../../data-operations/carry-out.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
@@ -18,7 +18,11 @@ import { printLastHealthyVersionNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 type Options = ConfirmOptions & WaitOptions & { readonly withData?: boolean };
-type Request = Options & Pick<Parameters<typeof moveWithData>[1], 'name' | 'machine' | 'nameOf'>;
+type Request = Options & {
+  readonly name: string;
+  readonly machine: string;
+  readonly nameOf: (id: string) => string;
+};
 
 export function defineMoveVerb(verb: Command, context: CommandContext): void {
   verb
@@ -32,7 +36,7 @@ export function defineMoveVerb(verb: Command, context: CommandContext): void {
     .action(async (unit: string, target: string, options: Options) => {
       const { withData = false, block } = options;
       if (withData && !block)
-        throw new UsageError('--with-data copies the data itself: leave out --no-block');
+        throw new UsageError('--with-data always waits for the move: leave out --no-block');
       const machine = await findMachine(context.connect(), target);
       const nameOf = await hostnameResolver(context.connect());
       const request = { ...options, name: unitNameOf(unit), machine, nameOf };
@@ -42,8 +46,13 @@ export function defineMoveVerb(verb: Command, context: CommandContext): void {
 
 async function moveAlongWithData(context: CommandContext, request: Request): Promise<void> {
   const { printResult, printText } = context;
-  const { name, machine, nameOf } = request;
-  const moved = await moveWithData(context, request);
+  const { name, machine, nameOf, timeout } = request;
+  const wish = { kind: 'move', unit: name, to: machine, nameOf, timeout } as const;
+  const state = await carryOutDataOperation(context, wish);
+  const moved = state && {
+    units: state.units,
+    oldData: state.oldData.map((path) => `${nameOf(state.from ?? '')}:${path}`),
+  };
   const result =
     moved === null ? { result: 'there', units: [name] } : { result: 'moved', ...moved };
   const text = `${name} is on ${nameOf(machine)}${moved === null ? ' already' : ', with its data'}.`;

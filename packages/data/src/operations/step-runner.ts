@@ -1,9 +1,18 @@
-import { startRemoteExec } from '@muster/client';
-import type { ApiClient, RemoteRun } from '@muster/client';
-import { escapeControls, publicStatePath } from '@muster/core';
-import type { DiskImage } from '@muster/core';
+import type { RemoteRun } from '@muster/client';
+import { CommandFailedError, escapeControls } from '@muster/core';
+import type { ExecRequest } from '@muster/core';
 import type { ExecTargetBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
+import { dataMoveScript } from '../scripts/move-script.ts';
+import { dataRestoreScript } from '../scripts/restore-script.ts';
+import { ContactLostError, LockRefusedError, StepKilledError } from './host.ts';
+import type { CopyOptions, DataScript, DataSteps } from './host.ts';
+
+const commands: Readonly<Record<DataScript, readonly string[]>> = {
+  move: ['bash', '-c', dataMoveScript],
+  restore: ['bash', '-c', dataRestoreScript],
+  // A container's entrypoint might ignore the command and still succeed, so the shell confirms it.
+  command: ['sh', '-c', 'sh -ec "$2" </dev/null >&2 && echo "$1-done"'],
+};
 
 const rsyncOptions = [
   '-aHAXS',
@@ -20,36 +29,23 @@ const rsyncOptions = [
 const changedFilesStatuses = [23, 24];
 const maxErrorLength = 1000;
 
-interface CopyOptions {
-  /** Whether the units still write to the directory, so that the copy may be incomplete. */
-  readonly isLive: boolean;
-  readonly comparesContent: boolean;
-  readonly signal: AbortSignal;
-  readonly onBytes: (bytes: number) => void;
-}
+type RunStarter = (request: ExecRequest) => Promise<RemoteRun>;
 
 /** Runs the steps of the script of a move or restore on one machine, as `musterctl run` does. */
-export class DataStepRunner {
+export class DataStepRunner implements DataSteps {
   readonly hostname: string;
-  readonly #client: ApiClient;
+  readonly #startRun: RunStarter;
   readonly #place: ExecTargetBody;
   readonly #command: readonly string[];
   #hasLostLock = false;
 
-  constructor(
-    client: ApiClient,
-    place: ExecTargetBody,
-    script: string,
-    id: string,
-    shell = 'bash',
-  ) {
+  constructor(startRun: RunStarter, place: ExecTargetBody, script: DataScript, id: string) {
     this.hostname = escapeControls(place.hostname);
-    this.#client = client;
+    this.#startRun = startRun;
     this.#place = place;
-    this.#command = [shell, '-c', script, 'muster', id];
+    this.#command = [...commands[script], 'muster', id];
   }
 
-  /** Returns the step's output. @throws {CommandFailedError} with its error output */
   async run(
     step: string,
     args: readonly string[],
@@ -68,34 +64,20 @@ export class DataStepRunner {
     return Buffer.concat(pieces).toString();
   }
 
-  /**
-   * Returns the real paths of those state directories that exist here, and their total size: on
-   * disk, and with the holes of sparse files.
-   */
-  async locate(
-    directories: readonly string[],
-  ): Promise<{ paths: string[]; images: DiskImage[]; kib: number; apparentKib: number }> {
-    const found = [
-      ...(await this.run('locate', directories)).matchAll(/(\d+)\t(\d+)\t(\d+)\t(.+)/g),
-    ];
-    const total = (column: number): number =>
-      found.reduce((sum, row) => sum + Number(row[column]), 0);
-    const own = found
-      .map(([, , , bytes, path = '']) => ({ path, bytes: Number(bytes) }))
-      .filter(({ path }) => directories.includes(publicStatePath(path)));
-    const images = own.filter(({ bytes }) => bytes > 0);
-    return { paths: own.map(({ path }) => path), images, kib: total(1), apparentKib: total(2) };
-  }
-
-  /** Takes the machine's lock, which ends with the connection. @returns a function that frees it */
   async lock(): Promise<() => void> {
     const run = await this.#start('lock', []);
-    await new Promise((resolve, reject) => void this.#follow(run, resolve, {}).catch(reject));
+    await new Promise((resolve, reject) => void this.#follow(run, resolve, {}).catch(reject)).catch(
+      (error: unknown) => {
+        const isRefusal =
+          error instanceof CommandFailedError && !(error instanceof ContactLostError);
+        throw isRefusal ? new LockRefusedError(error.message) : error;
+      },
+    );
     void run.result.then(() => (this.#hasLostLock = true));
     return () => run.detach();
   }
 
-  /** Copies a directory to its work directory on the other machine, through this process. */
+  /** The data pass through this process, which reads no faster than the target takes them. */
   async copyTo(target: DataStepRunner, path: string, copy: CopyOptions): Promise<void> {
     const { isLive, comparesContent, signal, onBytes } = copy;
     signal.throwIfAborted();
@@ -126,12 +108,11 @@ export class DataStepRunner {
   }
 
   async #start(step: string, args: readonly string[]): Promise<RemoteRun> {
-    if (this.#hasLostLock) throw new CommandFailedError(`contact with ${this.hostname} was lost`);
+    if (this.#hasLostLock) throw new ContactLostError(`contact with ${this.hostname} was lost`);
     const { unit, bootId } = this.#place;
     const id = process.getBuiltinModule('node:crypto').randomBytes(8).toString('hex');
     const words = [...this.#command, step, ...args];
-    const channel = await this.#client.connectRun(this.#place);
-    return startRemoteExec(channel, { id, bootId, unit, work: { type: 'command', words } });
+    return this.#startRun({ id, bootId, unit, work: { type: 'command', words } });
   }
 
   /** Passes on the output of a run until it has ended, also after the signal has stopped it. */
@@ -160,15 +141,25 @@ export class DataStepRunner {
     }
     const why = result.type === 'exited' ? errors.trim() || 'a step was stopped' : result.reason;
     const lines = why.split('\n').map(escapeControls);
-    throw new CommandFailedError(`on ${this.hostname}: ${lines.join('\n  ')}`);
+    const message = `on ${this.hostname}: ${lines.join('\n  ')}`;
+    // A step is killed when its machine shuts down, or has lost the connection to this process.
+    const isLost =
+      result.type === 'exited'
+        ? result.stopped === 'hangup' || result.exit.code === 'killed'
+        : result.type !== 'not-started';
+    throw isLost || this.#hasLostLock
+      ? new StepKilledError(message)
+      : new CommandFailedError(message);
   }
 }
 
 /** Like `Promise.all`, but it waits for all to end, and reports every step that has failed. */
 export async function allOrThrow<T>(steps: readonly Promise<T>[]): Promise<T[]> {
   const failures = (await Promise.allSettled(steps)).flatMap((end) =>
-    end.status === 'rejected' && end.reason instanceof CommandFailedError ? end.reason.message : [],
+    end.status === 'rejected' && end.reason instanceof CommandFailedError ? end.reason : [],
   );
-  if (failures.length > 1) throw new CommandFailedError(failures.join('\n'));
-  return Promise.all(steps);
+  if (failures.length < 2) return Promise.all(steps);
+  const message = failures.map((each) => each.message).join('\n');
+  const isLost = failures.some((each) => each instanceof ContactLostError);
+  throw isLost ? new StepKilledError(message) : new CommandFailedError(message);
 }

@@ -1,12 +1,6 @@
-import { nullOnErrorCode } from '@muster/client';
-import { backupUnitsOf } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { DataStepRunner } from '../data-move/step-runner.ts';
-import { awaitUnitState } from '../data-move/unit-states.ts';
-import type { DataBackup } from '../output/backup-lines.ts';
-import { dataHelperName, readDataRestoreRecord, writeDataRestoreRecord } from './helper-unit.ts';
-import { dataRestoreScript } from '@muster/data';
+import { CommandFailedError, escapeControls, publicStatePath } from '@muster/core';
+import type { DiskImage } from '@muster/core';
+import type { DataRestorePlanBody } from '@muster/protocol';
 
 /** A complete snapshot in a unit's repository. */
 export interface DataSnapshot {
@@ -42,7 +36,7 @@ export function parseSnapshots(json: string): DataSnapshot[] {
 /** Returns the snapshot whose id begins with `id`, or without one the cluster's latest. */
 export function chooseSnapshot(
   snapshots: readonly DataSnapshot[],
-  { unit, cluster, id }: { unit: string; cluster: string; id: string | undefined },
+  { unit, cluster, id }: { unit: string; cluster?: string; id: string | undefined },
 ): DataSnapshot {
   const [chosen, second] =
     id === undefined
@@ -57,34 +51,36 @@ export function chooseSnapshot(
   throw new CommandFailedError(`${unit} has no ${what}: ${remedy}`);
 }
 
-/** Reads the repository from the unit's machine, or from another one if that is gone. */
-export async function listSnapshots(
-  context: CommandContext,
-  backup: DataBackup,
-): Promise<DataSnapshot[]> {
-  const client = context.connect();
-  const read = async (unit: string): Promise<DataSnapshot[]> => {
-    const runner = new DataStepRunner(client, await client.runPlace(unit), dataRestoreScript, '');
-    return parseSnapshots(await runner.run('snapshots', [backup.unit]));
-  };
-  const own = await read(backupUnitsOf(backup.unit).job)
-    .catch(nullOnErrorCode('not-placed'))
-    .catch(nullOnErrorCode('machine-absent'));
-  if (own !== null) return own;
-  const helper = dataHelperName(backup.unit, 'data-list-');
-  const { machine } = await client.dataRestorePlan(backup.unit);
-  // This refuses to replace a unit of the user.
-  await readDataRestoreRecord(client, helper);
-  const record = { machine, launched: [], loaded: [] };
-  const afterRevision = await writeDataRestoreRecord(client, helper, backup, record);
-  try {
-    await awaitUnitState(
-      context,
-      { timeout: 60 },
-      { units: [helper], until: 'loaded', afterRevision },
+/** A directory with its path in the snapshot and on the machine, and the size of its image or 0. */
+export type RestoredDirectory = DiskImage & { readonly saved: string };
+
+/**
+ * Returns the directories of the units that a snapshot has, and the data that it lacks.
+ * @throws {CommandFailedError} if the snapshot does not fit the units as they are now
+ */
+export function matchSnapshot(
+  snapshot: DataSnapshot,
+  plan: DataRestorePlanBody,
+  unit: string,
+): { directories: RestoredDirectory[]; missing: string[] } {
+  if (snapshot.method === 'dump' && plan.restoreCommand === null)
+    throw new CommandFailedError(
+      `it has a dump: give ${unit} its BackupCommand= and RestoreCommand= again`,
     );
-    return await read(helper);
-  } finally {
-    await client.destroyUnits([helper]);
+  const saved = snapshot.paths.map(publicStatePath);
+  const lacking = plan.directories.filter((path) => !saved.includes(path));
+  const unused = saved.filter((path) => !plan.directories.includes(path));
+  if (lacking.length > 0 && unused.length > 0) {
+    const mismatch = `it has ${unused.join(', ')}, but the units use ${lacking.join(', ')}`;
+    throw new CommandFailedError(escapeControls(`${mismatch}: apply the old names first`));
   }
+  const directories = snapshot.paths
+    .filter((path) => plan.directories.includes(publicStatePath(path)))
+    .map((path) => {
+      const image = plan.images.find(
+        (each) => publicStatePath(each.path) === publicStatePath(path),
+      );
+      return { saved: path, path, bytes: 0, ...image };
+    });
+  return { directories, missing: [...lacking, ...plan.omitted] };
 }

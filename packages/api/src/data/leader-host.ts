@@ -1,0 +1,171 @@
+import {
+  canCancelDataOperation,
+  ConflictError,
+  dataOperationHelperPrefix,
+  messageOf,
+  parseUnitName,
+  StoreUnavailableError,
+  StoreUntrustedError,
+} from '@muster/core';
+import type { Clock, DataOperation, DataOperationState } from '@muster/core';
+import {
+  ContactLostError,
+  helperFile,
+  LockRefusedError,
+  MachineAbsentError,
+  StepKilledError,
+} from '@muster/data';
+import type { DataCluster, DataOperationHost, DataScript, DataSteps } from '@muster/data';
+import type { ExecTargetBody } from '@muster/protocol';
+import { awaitCondition, destroyHelper, leaderCluster, originOf } from './leader-cluster.ts';
+import type { OperationTask } from './leader-cluster.ts';
+
+const helperLoadMs = 60_000;
+const progressIntervalMs = 1000;
+const retryPauseMs = 2000;
+/** This outlasts a restart of musterd, and the lock of a leader that has lost power. */
+const briefOutageMs = 90_000;
+/** This outlasts a reboot. Much later, a restore might replace data that somebody has repaired. */
+const restoreOutageMs = 15 * 60_000;
+const maxMessages = 200;
+
+export function leaderHelperName({ unit, requestedAt }: DataOperation): string {
+  return `${dataOperationHelperPrefix}${requestedAt}-${parseUnitName(unit).stem.replace('@', ':')}.service`;
+}
+
+/** Whether the error says nothing about the operation, so that a new task has to continue it. */
+export function isStoreError(error: unknown): boolean {
+  return [StoreUnavailableError, StoreUntrustedError, ConflictError].some(
+    (type) => error instanceof type,
+  );
+}
+
+/** Lets the procedure of a move or restore run in the leader, with its state in the record. */
+export class LeaderHost implements DataOperationHost {
+  readonly cluster: DataCluster;
+  readonly clock: Clock;
+  readonly canceled: AbortSignal;
+  readonly #task: OperationTask;
+  readonly #hostnames = new Map<string, string>();
+  /** Whether a lock may still belong to an earlier try of this operation. */
+  #isResumed: boolean;
+  #failing: { readonly stage: string; readonly since: number } | null = null;
+  #nextProgressAt = 0;
+
+  constructor(task: OperationTask, isResumed: boolean) {
+    this.#task = task;
+    this.#isResumed = isResumed;
+    this.cluster = leaderCluster(task);
+    this.clock = task.context.clock;
+    this.canceled = task.operation.canceled;
+  }
+
+  state(): DataOperation {
+    return this.#task.operation.record;
+  }
+
+  save(changes: Partial<DataOperationState>): Promise<void> {
+    return this.#task.operation.save(changes);
+  }
+
+  assertInCharge(): Promise<void> {
+    return this.save({});
+  }
+
+  async helperOn(machine: string): Promise<ExecTargetBody> {
+    const { context, view } = this.#task;
+    const { kind, unit, id, timeoutMs = helperLoadMs } = this.state();
+    const name = leaderHelperName(this.state());
+    const hostname = this.hostnameOf(machine);
+    if (!view.snapshot().units.has(name)) {
+      const file = helperFile(this.state(), (await this.cluster.unit(unit))?.project);
+      await this.cluster.writeUnits([{ name, file, desiredState: 'loaded' }]);
+    }
+    await awaitCondition(this.#task, (waitedMs) => {
+      if (this.#isAbsent(machine)) throw new MachineAbsentError(`${hostname} is absent`);
+      const { states, assignments } = view.snapshot();
+      const problem = states.get(name)?.get(machine)?.problem;
+      if (problem === null && assignments.get(name)?.has(machine)) return null;
+      if (canCancelDataOperation(this.state())) this.canceled.throwIfAborted();
+      const obstacle = `${hostname} does not load ${name}: ${problem ?? 'see musterctl status'}`;
+      if (waitedMs >= timeoutMs) throw new ContactLostError(obstacle);
+      return obstacle;
+    });
+    const place = await this.cluster.runPlace(name, machine);
+    if (this.#failing === null) {
+      const run = { id, unit, machine, program: `data-${kind}`, origin: originOf(this.#task) };
+      await context.units.noteRun({ type: 'run', ...run });
+    }
+    return place;
+  }
+
+  steps(place: ExecTargetBody, script: DataScript, id: string): DataSteps {
+    return this.#task.context.machines.steps(place, script, id, this.#task.operation.ended);
+  }
+
+  /** Remembers the names, because the record of a machine ends with its lease. */
+  hostnameOf(machine: string): string {
+    const present = this.#task.view.snapshot().machines.get(machine);
+    if (present !== undefined) this.#hostnames.set(machine, present.hostname);
+    return this.#hostnames.get(machine) ?? machine;
+  }
+
+  say(line: string): Promise<void> {
+    const messages = [...this.state().messages, line].slice(0, maxMessages);
+    this.#nextProgressAt = this.clock.monotonic() + progressIntervalMs;
+    return this.#task.operation.save({ messages, bytes: undefined, waitsFor: undefined });
+  }
+
+  showBytes(bytes: number): void {
+    if (this.clock.monotonic() < this.#nextProgressAt) return;
+    this.#nextProgressAt = this.clock.monotonic() + progressIntervalMs;
+    // A failed write ends the task, and with it the transfer.
+    this.#task.operation.save({ bytes }).catch(() => {});
+  }
+
+  async shouldRetry(error: unknown): Promise<boolean> {
+    const { operation } = this.#task;
+    if (isStoreError(error)) operation.end(error);
+    operation.ended.throwIfAborted();
+    const { phase, attempts, to, waitsFor } = this.state();
+    const isTemporary =
+      error instanceof ContactLostError ||
+      (error instanceof LockRefusedError && this.#isResumed) ||
+      this.#isAbsent(to);
+    if (!isTemporary || (this.canceled.aborted && phase !== 'reverting')) return false;
+    const now = this.clock.monotonic();
+    const stage = `${phase} ${attempts}`;
+    if (this.#failing?.stage !== stage) this.#failing = { stage, since: now };
+    if (now - this.#failing.since >= this.#retryLimitMs(error)) return false;
+    this.#isResumed = true;
+    // Readers see this text, so it must not have the output of a step.
+    const why =
+      error instanceof StepKilledError
+        ? 'a step was interrupted, and is tried again'
+        : messageOf(error);
+    const obstacle = this.#isAbsent(to) ? `${this.hostnameOf(to)} is absent` : why;
+    if (waitsFor !== obstacle) await operation.save({ waitsFor: obstacle, bytes: undefined });
+    await this.clock.sleep(retryPauseMs, operation.ended);
+    return true;
+  }
+
+  /** Removes the helper, and stores the result. */
+  async end(changes: Pick<DataOperation, 'result' | 'error'>): Promise<void> {
+    await destroyHelper(this.#task, leaderHelperName(this.state()));
+    const endedAt = this.clock.now();
+    await this.#task.operation.save({ ...changes, endedAt, bytes: undefined, waitsFor: undefined });
+  }
+
+  /** An operation waits for an absent machine only if the units cannot run without that machine. */
+  #retryLimitMs(error: unknown): number {
+    const { kind, phase, to } = this.state();
+    if (phase === (kind === 'move' ? 'switching' : 'starting')) return Infinity;
+    if (kind === 'restore' && (phase === 'stopped' || phase === 'switching'))
+      return restoreOutageMs;
+    return error instanceof MachineAbsentError || this.#isAbsent(to) ? 0 : briefOutageMs;
+  }
+
+  #isAbsent(machine: string): boolean {
+    return !this.#task.view.snapshot().machines.has(machine);
+  }
+}

@@ -1,0 +1,44 @@
+import { abortable, linkSignals, messageOf } from '@muster/core';
+import type { ExecRequest } from '@muster/core';
+import { ContactLostError, DataStepRunner } from '@muster/data';
+import type { DataScript, DataSteps } from '@muster/data';
+import type { ExecsStoppedBody, ExecTargetBody } from '@muster/protocol';
+import { stopRuns } from '../runs/operations.ts';
+import { connectToRunner } from '../runs/reach-runner.ts';
+import type { RemoteRunContext } from '../runs/reach-runner.ts';
+
+/** How the leader reaches the machines of a move or restore. The simulation replaces it. */
+export interface DataMachines {
+  /** @param signal - ends the running steps and frees the lock */
+  steps(place: ExecTargetBody, script: DataScript, id: string, signal: AbortSignal): DataSteps;
+  stopRuns(unit: string, machine: string, signal: AbortSignal): Promise<ExecsStoppedBody>;
+}
+
+export function remoteDataMachines(context: RemoteRunContext): DataMachines {
+  return {
+    steps: (place, script, id, signal) =>
+      new DataStepRunner((request) => startRun(context, place, request, signal), place, script, id),
+    stopRuns: (name, only, signal) => stopRuns(context, { name, only }, signal),
+  };
+}
+
+async function startRun(
+  context: RemoteRunContext,
+  { machine, hostname }: ExecTargetBody,
+  request: ExecRequest,
+  ended: AbortSignal,
+) {
+  const { signal, unlink } = linkSignals([ended]);
+  try {
+    const open = await connectToRunner(context, machine, signal);
+    signal.throwIfAborted();
+    const run = await open(request);
+    void abortable(run.result, signal)
+      .catch(() => run.detach())
+      .finally(unlink);
+    return run;
+  } catch (error) {
+    unlink();
+    throw new ContactLostError(`on ${hostname}: ${messageOf(error)}`);
+  }
+}

@@ -1,0 +1,77 @@
+import {
+  dataOperationCommand,
+  escapeControls,
+  fallbackOnErrorCodes,
+  messageOf,
+} from '@muster/core';
+import type { CommandContext } from '../connection/context.ts';
+import { clientCluster, helperLoadSeconds } from './client-cluster.ts';
+import { followOperation } from './follow-operation.ts';
+import type { DataOutcome, DataRequest } from './outcome.ts';
+import { runInClient } from './run-in-client.ts';
+
+/** These refusals mean that the leader cannot carry out operations, and that nothing was stored. */
+const unsupportedCodes = ['no-such-path', 'older-version', 'machine-unreachable'];
+
+/**
+ * Begins, follows or finishes a move with data or a restore, and waits for the units to start.
+ * @returns null if the unit of a move is on that machine already
+ */
+export async function carryOutDataOperation(
+  context: CommandContext,
+  request: DataRequest,
+): Promise<DataOutcome['state'] | null> {
+  // A lost terminal must neither cancel the operation nor change the exit status.
+  process.on('SIGHUP', () => {});
+  const outcome = await begin(context, request);
+  return outcome && awaitOutcome(context, request, outcome);
+}
+
+async function begin(context: CommandContext, request: DataRequest): Promise<DataOutcome | null> {
+  const { kind, unit, to: machine, snapshot, timeout } = request;
+  const body = {
+    kind,
+    machine,
+    ...(snapshot !== undefined && { snapshot }),
+    ...(timeout !== undefined && { timeoutMs: Math.ceil(timeout * 1000) }),
+  };
+  const stored = await context
+    .connect()
+    .beginDataOperation(unit, body)
+    .catch(fallbackOnErrorCodes(unsupportedCodes, null));
+  if (stored === null) {
+    context.terminal.printError(
+      `This cluster cannot carry out the ${kind} by itself, so keep musterctl running.`,
+    );
+    return runInClient(context, request);
+  }
+  const { operation, revision } = stored;
+  return operation && followOperation(context, request, { operation, revision });
+}
+
+/** Waits for the units that an operation has launched. @throws the error of the operation */
+export async function awaitOutcome(
+  context: CommandContext,
+  request: DataRequest,
+  { state, launched, revision, error }: DataOutcome,
+): Promise<DataOutcome['state']> {
+  const { nameOf, to, timeout } = request;
+  const say = (line: string): void => context.terminal.printError(escapeControls(line));
+  if (error !== undefined) {
+    // The old machine may be lost, so this wait needs a limit.
+    await clientCluster(context, timeout ?? helperLoadSeconds)
+      .awaitUnits(launched, 'launched', revision)
+      .catch((second: unknown) => say(`warning: ${messageOf(second)}`));
+    throw error;
+  }
+  try {
+    await clientCluster(context, timeout).awaitUnits(launched, 'launched', revision);
+    return state;
+  } catch (failure) {
+    if (state.from !== undefined) {
+      const back = dataOperationCommand(request, nameOf(state.from));
+      say(`The data are on ${nameOf(to)} now. To take them back: ${back}`);
+    }
+    throw failure;
+  }
+}

@@ -1,0 +1,57 @@
+import { escapeControls } from '@muster/core';
+import type { DataOperationBody } from '@muster/protocol';
+import { assertFreshResponse } from '../connection/api-errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { hostnameResolver } from '../connection/find-machine.ts';
+import { formatByteSize } from '../output/plain-text.ts';
+import { formatTable } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
+import { followOperation } from './follow-operation.ts';
+
+/** Implements `musterctl data status`. */
+export async function listOperations(context: CommandContext): Promise<void> {
+  const operations = await context.connect().dataOperations();
+  const nameOf = await hostnameResolver(context.connect());
+  const rows = operations.map((each) =>
+    [each.unit, each.kind, nameOf(each.to), ageText(each.at, Date.now()), stateText(each)].map(
+      escapeControls,
+    ),
+  );
+  await context.printResult(operations, () =>
+    formatTable(['UNIT', 'KIND', 'TO', 'AGE', 'STATE'], rows, false),
+  );
+  assertFreshResponse(context);
+}
+
+function stateText({ phase, result, error, waitsFor, messages, bytes }: DataOperationBody): string {
+  if (result === 'done') return result;
+  if (result !== null)
+    return `${phase === 'over' ? result : 'unfinished'}: ${error?.replace(/\s+/g, ' ')}`;
+  if (waitsFor !== null) return `waiting: ${waitsFor}`;
+  const step = messages.at(-1) ?? 'Preparing';
+  return bytes === null ? step : `${step}: ${formatByteSize(bytes)}`;
+}
+
+/** Implements `musterctl data cancel`. */
+export async function cancelOperation(
+  context: CommandContext,
+  unit: string,
+  { force = false, timeout }: { readonly force?: boolean; readonly timeout?: number },
+): Promise<void> {
+  const { terminal } = context;
+  const nameOf = await hostnameResolver(context.connect());
+  const { operation, revision } = await context.connect().cancelDataOperation(unit, force);
+  if (operation === null) return;
+  const { kind, to, launched } = operation;
+  if (!force) {
+    await followOperation(context, { kind, unit, to, nameOf, timeout }, { operation, revision });
+    return terminal.print(`The ${kind} of ${unit} is canceled.`);
+  }
+  terminal.print(
+    `The ${kind} of ${unit} has ended. The units and all copies of their data stay as they are.`,
+  );
+  if (launched.length === 0) return;
+  const guards = `remove /etc/systemd/system/*/muster-data-restore.conf on ${nameOf(to)} and `;
+  const start = `${kind === 'restore' ? guards : ''}run: musterctl start ${launched.join(' ')}`;
+  terminal.print(escapeControls(`If their data are complete, ${start}`));
+}

@@ -1,0 +1,42 @@
+import { dataOperationCommand, escapeControls } from '@muster/core';
+import type { DataOperationState } from '@muster/core';
+import { formatByteSize } from '../output/plain-text.ts';
+
+export interface DataRequest extends Pick<DataOperationState, 'kind' | 'unit' | 'to'> {
+  readonly snapshot?: string;
+  readonly nameOf: (id: string) => string;
+  /** The value of --timeout. It limits each wait for the cluster, but not the copying. */
+  readonly timeout?: number | undefined;
+}
+
+/** How an operation has ended, whether the leader or this process has carried it out. */
+export interface DataOutcome {
+  readonly state: Pick<DataOperationState, 'from' | 'units' | 'oldData'>;
+  /** The units that were launched at the end, also after a failure. */
+  readonly launched: readonly string[];
+  readonly revision: number;
+  readonly error?: unknown;
+}
+
+export function progressText({ kind, to, nameOf }: DataRequest, bytes: number): string {
+  return `${formatByteSize(bytes)} ${kind === 'move' ? `sent to ${nameOf(to)}` : 'written'}`;
+}
+
+/** @param endCommand - ends the operation without finishing it */
+export function unfinishedText(
+  request: DataRequest,
+  launched: readonly string[],
+  endCommand: string,
+): string {
+  const command = dataOperationCommand(request, request.nameOf(request.to));
+  if (request.kind === 'restore') return `the units stay stopped until "${command}" succeeds`;
+  const start = launched.length === 0 ? '' : `; musterctl start ${launched.join(' ')}`;
+  return [
+    `the move of ${request.unit} is unfinished`,
+    `To finish it: ${command}`,
+    `To end it as it is: ${endCommand}${start}`,
+    'The units then stay where musterctl list-units shows them, and no copy is removed.',
+  ]
+    .map(escapeControls)
+    .join('\n  ');
+}

@@ -1,0 +1,102 @@
+import { escapeControls } from '@muster/core';
+import { chooseSnapshot, matchSnapshot } from '@muster/data';
+import type { DataSnapshot } from '@muster/data';
+import type { DataRestorePlanBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { hostnameResolver } from '../connection/find-machine.ts';
+import type { DataBackup } from '../output/backup-lines.ts';
+import { confirm } from '../output/confirm.ts';
+import type { ConfirmOptions } from '../output/confirm.ts';
+import { formatByteSize } from '../output/plain-text.ts';
+import { ageText } from '../output/time-text.ts';
+import { awaitOutcome, carryOutDataOperation } from './carry-out.ts';
+import { clientCluster, readClientOperation } from './client-cluster.ts';
+import { followOperation } from './follow-operation.ts';
+import { findUnfinishedRestore, listSnapshotsOn } from './list-snapshots.ts';
+
+interface DataRestoreRequest extends ConfirmOptions {
+  readonly backup: DataBackup;
+  readonly machine: string | undefined;
+  /** The beginning of a snapshot's id, or `empty`. */
+  readonly snapshot: string | undefined;
+  /** The value of --timeout. It limits each wait for the cluster, but not the download. */
+  readonly timeout?: number;
+}
+
+/**
+ * Lets the user confirm a snapshot and a machine, and has the data restored. An unfinished restore
+ * gives the defaults of both.
+ * @returns the host name of the machine
+ */
+export async function restoreData(
+  context: CommandContext,
+  wish: DataRestoreRequest,
+): Promise<string> {
+  const { terminal } = context;
+  const client = context.connect();
+  const { unit } = wish.backup;
+  const nameOf = await hostnameResolver(client);
+  const request = { kind: 'restore', unit, nameOf, timeout: wish.timeout } as const;
+  const operation = await findUnfinishedRestore(client, unit);
+  const earlier =
+    operation ?? (await readClientOperation(clientCluster(context, wish.timeout), request));
+  const begunWith = earlier?.snapshot ?? undefined;
+  if (begunWith === 'empty' && wish.snapshot === undefined)
+    throw new CommandFailedError(
+      'an empty start is unfinished: say --empty again, or choose a --snapshot',
+    );
+  const present = begunWith === undefined ? [] : await client.machines();
+  const machine = wish.machine ?? present.find(({ id }) => id === earlier?.to)?.id;
+  const isSame =
+    begunWith !== undefined && begunWith.startsWith(wish.snapshot ?? '') && machine === earlier?.to;
+  if (isSame && operation?.result === null) {
+    // A new request would restore the data a second time if this operation had just ended.
+    const same = { ...request, to: operation.to, snapshot: begunWith };
+    const begun = { operation, revision: operation.requestedAt + 1 };
+    await awaitOutcome(context, same, await followOperation(context, same, begun));
+    return escapeControls(nameOf(operation.to));
+  }
+  const plan = await (operation
+    ? client.repeatedDataRestorePlan(unit, machine)
+    : client.dataRestorePlan(unit, machine));
+  const hostname = escapeControls(nameOf(plan.machine));
+  let snapshot: string;
+  // The leader decides whether one of its own records still proves that the data are installed.
+  if (isSame && operation === undefined && earlier?.phase === 'starting') {
+    terminal.printError(
+      'An interrupted restore has installed the data. Only that one is finished now.',
+    );
+    snapshot = begunWith;
+  } else {
+    const id = wish.snapshot ?? begunWith;
+    snapshot = id === 'empty' ? id : await showSnapshot(context, { ...wish, snapshot: id }, plan);
+    const what = id === 'empty' ? 'without data' : 'with these data';
+    await confirm(terminal, wish, `Stop ${unit}, and put it on ${hostname} ${what}?`);
+  }
+  await carryOutDataOperation(context, { ...request, to: plan.machine, snapshot });
+  return hostname;
+}
+
+/** Chooses the snapshot, and prints what the user has to know about it. @returns its full id */
+async function showSnapshot(
+  context: CommandContext,
+  { backup, snapshot: id, timeout }: DataRestoreRequest,
+  plan: DataRestorePlanBody,
+): Promise<string> {
+  const { unit } = backup;
+  const say = (line: string): void => context.terminal.printError(escapeControls(line));
+  const all = await listSnapshotsOn(context, backup, plan.machine, timeout);
+  const chosen = chooseSnapshot(all, { unit, id, cluster: (await context.connect().cluster()).id });
+  const describe = (each: DataSnapshot): string =>
+    `${each.id.slice(0, 8)} from ${ageText(each.at, Date.now())} ago, with ${formatByteSize(each.bytes)}`;
+  say(`The snapshot is ${describe(chosen)}.`);
+  const earlier = all.findLast(({ series, at }) => series !== chosen.series && at < chosen.at);
+  if (id === undefined && earlier !== undefined)
+    say(`The last one before a move, restore or empty start is ${describe(earlier)}.`);
+  if (chosen.method === 'live')
+    say('warning: its files were copied while they could change, and may be inconsistent');
+  for (const path of matchSnapshot(chosen, plan, unit).missing)
+    say(`warning: it does not contain ${path}`);
+  return chosen.id;
+}

@@ -1,0 +1,62 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { canCancelDataOperation, dataOperationCommand } from '../model/data-operation.ts';
+import type { DataOperation } from '../model/data-operation.ts';
+import { knowsFeature } from '../model/feature-versions.ts';
+import type { ProblemFinder } from './finding.ts';
+
+/**
+ * Adds the leader's operations of one kind to those that a musterctl carries out. An operation is a
+ * problem if it has stopped units or makes no progress.
+ */
+export function withDataOperations(
+  kind: DataOperation['kind'],
+  findInClients: ProblemFinder,
+): ProblemFinder {
+  return (evidence) => {
+    const { snapshot } = evidence;
+    const findings = [...snapshot.dataOperations.values()].flatMap((operation) => {
+      const { unit, units, phase } = operation;
+      const cause =
+        operation.kind === kind && phase !== 'over' ? explain(snapshot, operation) : null;
+      if (cause === null) return [];
+      return { subject: unit, title: `The ${kind} of ${unit} is unfinished`, ...cause, units };
+    });
+    return [findings, findInClients(evidence)].flat();
+  };
+}
+
+/** It leaves out the error of a step, which may quote secrets that readers must not see. */
+function explain(
+  { leader, machines }: ClusterSnapshot,
+  operation: DataOperation,
+): { why: string; remedy: string } | null {
+  const { unit, to, phase, result, waitsFor } = operation;
+  const command = dataOperationCommand(operation, machines.get(to)?.hostname ?? to);
+  const force = `To end it as it is: musterctl data cancel --force ${unit}`;
+  if (result === 'abandoned')
+    return {
+      why: 'It comes from the backup that the cluster was restored from, and is not continued.',
+      remedy: `Find out which machine has the complete data before you start the units. ${force}`,
+    };
+  if (result !== undefined)
+    return {
+      why: 'It has failed, and its units may be stopped. musterctl data status shows the error.',
+      remedy: `To try again: ${command}\n${force}`,
+    };
+  if (leader !== null && !knowsFeature(leader, 'dataOperations'))
+    return {
+      why: `It waits, because the musterd of the leader ${leader.machine} is too old.`,
+      remedy: 'Upgrade that machine.',
+    };
+  if (waitsFor !== undefined) {
+    const end = canCancelDataOperation(operation)
+      ? `To cancel it: musterctl data cancel ${unit}`
+      : force;
+    return { why: `It waits: ${waitsFor}`, remedy: `It goes on by itself. ${end}` };
+  }
+  if (phase === 'copying') return null;
+  return {
+    why: 'It is under way, and has stopped its units.',
+    remedy: 'It goes on by itself. See its progress: musterctl data status',
+  };
+}

@@ -1,0 +1,103 @@
+import { CommandFailedError } from '@muster/core';
+import type { Clock, DataOperationState, DesiredState, UnitFile } from '@muster/core';
+import type {
+  DataMovePlanBody,
+  DataRestorePlanBody,
+  ExecsStoppedBody,
+  ExecTargetBody,
+  MoveBegunBody,
+  MoveRequest,
+  UnitWriteRequest,
+} from '@muster/protocol';
+
+/** A machine has not answered. The same step may succeed later. */
+export class ContactLostError extends CommandFailedError {}
+
+export class MachineAbsentError extends ContactLostError {}
+
+/** A step has not run to its end. The message may contain its error output. */
+export class StepKilledError extends ContactLostError {}
+
+/** A machine has not given its lock, usually because another operation or a former leader has it. */
+export class LockRefusedError extends CommandFailedError {}
+
+export interface CopyOptions {
+  /** Whether the units still write to the directory, so that the copy may be incomplete. */
+  readonly isLive: boolean;
+  readonly comparesContent: boolean;
+  readonly signal: AbortSignal;
+  readonly onBytes: (bytes: number) => void;
+}
+
+/** With `command`, the step is the line of `RestoreCommand=`, and a success prints `restore-done`. */
+export type DataScript = 'move' | 'restore' | 'command';
+
+/** Runs the steps of a script on one machine. */
+export interface DataSteps {
+  /** Takes the machine's lock, which ends with the connection. @returns a function that frees it */
+  lock(): Promise<() => void>;
+  /**
+   * Returns the step's output.
+   * @throws {CommandFailedError} with its error output
+   * @throws {ContactLostError} also for every step after the lock was lost
+   */
+  run(
+    step: string,
+    args: readonly string[],
+    signal?: AbortSignal,
+    onOutput?: (text: string) => void,
+  ): Promise<string>;
+  /** Copies a directory to its work directory on the other machine. */
+  copyTo(target: this, path: string, options: CopyOptions): Promise<void>;
+}
+
+export interface StoredUnitFile extends UnitFile {
+  readonly desiredState: DesiredState;
+  readonly project?: string | undefined;
+}
+
+/** The calls to the cluster. The leader makes them directly, and musterctl through the API. */
+export interface DataCluster {
+  unit(name: string): Promise<StoredUnitFile | null>;
+  pins(): Promise<readonly { readonly unit: string; readonly machine: string }[]>;
+  dataMovePlan(name: string, machine: string): Promise<DataMovePlanBody>;
+  dataRestorePlan(name: string, machine: string): Promise<DataRestorePlanBody>;
+  /** @returns the etcd revision of the write @throws after a conflict */
+  writeUnits(requests: readonly UnitWriteRequest[]): Promise<number>;
+  moveUnit(
+    name: string,
+    machine: string,
+    consent: Omit<MoveRequest, 'machine'>,
+  ): Promise<MoveBegunBody>;
+  stopRuns(name: string, machine: string): Promise<ExecsStoppedBody>;
+  runPlace(name: string, machine: string): Promise<ExecTargetBody>;
+  /** @throws if a unit fails to reach the state */
+  awaitUnits(units: readonly string[], until: DesiredState, afterRevision: number): Promise<void>;
+  /** Waits until no move of the unit is under way. @returns why the move has failed, if it has */
+  awaitMove(name: string, afterRevision: number): Promise<string | undefined>;
+}
+
+/** What a move or restore needs from the program that carries it out. */
+export interface DataOperationHost {
+  readonly cluster: DataCluster;
+  readonly clock: Pick<Clock, 'now'>;
+  /** Aborts when the user cancels the operation. */
+  readonly canceled: AbortSignal;
+  state(): DataOperationState;
+  /** Stores changes of the state, so that they outlast this process. */
+  save(changes: Partial<DataOperationState>): Promise<void>;
+  /** Throws if another process has taken the operation over. It is called before each step. */
+  assertInCharge(): Promise<void>;
+  /** Returns the unit in which the steps run, once the machine has loaded it. */
+  helperOn(machine: string): Promise<ExecTargetBody>;
+  steps(place: ExecTargetBody, script: DataScript, id: string): DataSteps;
+  hostnameOf(machine: string): string;
+  say(line: string): Promise<void>;
+  /** Reports how much the current copy or download has transferred. */
+  showBytes(bytes: number): void;
+  /**
+   * Decides whether to try again after an error, and pauses before it returns true.
+   * @throws if this process must leave the operation as it is
+   */
+  shouldRetry(error: unknown): Promise<boolean>;
+}

@@ -1,0 +1,252 @@
+import {
+  CommandFailedError,
+  errorCodeOf,
+  escapeControls,
+  formatBytes,
+  isTriggerUnit,
+  optionValues,
+  publicStatePath,
+} from '@muster/core';
+import type { DataMovePlanBody } from '@muster/protocol';
+import type { DataMoveStep } from '../scripts/move-script.ts';
+import { MachineAbsentError } from './host.ts';
+import type { CopyOptions } from './host.ts';
+import { DataProcedure } from './procedure.ts';
+import type { LockedMachine } from './procedure.ts';
+import { allOrThrow } from './step-runner.ts';
+
+type Machines = Readonly<Record<'source' | 'target', LockedMachine<DataMoveStep>>>;
+
+const notableHolesKib = 64 * 1024;
+const changedDirectoriesText = 'the state directories have changed meanwhile: try again';
+const movedElsewhereText = 'the units were moved elsewhere meanwhile: see musterctl list-units';
+/** After any other error, the request for a move may still take effect. */
+const refusalCodes = ['conflict', 'not-found', 'not-now', 'older-version', 'restore-held'];
+
+/**
+ * Moves a sticky unit with its state directories. The copy is verified and in place before the pin
+ * changes, and the pin alone decides on which machine the units start.
+ */
+export class DataMove extends DataProcedure<DataMoveStep> {
+  get #from(): string {
+    return this.state.from ?? '';
+  }
+
+  protected async advance(): Promise<void> {
+    const { host } = this;
+    const { unit, to } = this.state;
+    if (this.state.phase === 'switching') {
+      await host.cluster.awaitMove(unit, 0);
+      if (await this.#hasArrived())
+        await (await this.machine(to)).run('assert-installed', this.state.paths);
+      else await host.save({ phase: 'stopped' });
+    }
+    if (this.state.phase === 'copying' || this.state.phase === 'stopped') await this.#copyAndMove();
+    if (this.state.phase === 'switching')
+      await host.save({ phase: 'starting', oldData: await this.#retire() });
+    const { launched } = this.state;
+    if (launched.length > 0)
+      await host.say(`Starting ${launched.join(', ')} on ${host.hostnameOf(to)}`);
+    await this.writeState(launched, 'launched');
+    await this.cleanUp('clean');
+  }
+
+  /** Starts the units on their old machine, which needs no lock, and then removes the copy. */
+  protected async revert(): Promise<boolean> {
+    const { host } = this;
+    const { phase, launched } = this.state;
+    if (phase === 'switching' || phase === 'starting') return false;
+    // If the old machine was forgotten, the units would start without their data.
+    if ((await this.#pinnedMachine()) !== this.#from) {
+      await host.say(`warning: ${movedElsewhereText}`);
+      return phase === 'copying';
+    }
+    await host.save({ phase: 'reverting' });
+    if (launched.length > 0)
+      await host.say(`Starting ${launched.join(', ')} on ${host.hostnameOf(this.#from)} again`);
+    await this.writeState(launched, 'launched');
+    await this.cleanUp('discard');
+    return true;
+  }
+
+  async #copyAndMove(): Promise<void> {
+    const { host } = this;
+    const { unit, to } = this.state;
+    const machines = { source: await this.machine(this.#from), target: await this.machine(to) };
+    await this.countAttempt();
+    const { directories } = await this.#copyWhileRunning(machines);
+    const unchangedSince = await this.#stopUnits(directories);
+    await this.#copyAndVerify(machines, directories);
+    await this.beginSwitch();
+    await host.say(`Moving ${this.state.units.join(', ')} to ${machines.target.hostname}`);
+    const { revision } = await host.cluster
+      .moveUnit(unit, to, { leaveData: true, unchangedSince })
+      .catch(async (error: unknown) => {
+        if (refusalCodes.includes(errorCodeOf(error))) await host.save({ phase: 'stopped' });
+        throw error;
+      });
+    const failure = await host.cluster.awaitMove(unit, revision);
+    if (await this.#hasArrived()) return;
+    await host.save({ phase: 'stopped' });
+    const why = failure ?? 'its units or machines have changed';
+    throw new CommandFailedError(escapeControls(`${unit} has not moved: ${why}`));
+  }
+
+  async #copyWhileRunning(machines: Machines): Promise<DataMovePlanBody> {
+    const { source, target } = machines;
+    const { host } = this;
+    const signal = host.canceled;
+    const plan = await this.#plan();
+    const { paths, images, kib, apparentKib } = await locate(source, plan.directories);
+    if (paths.length === 0) {
+      const missing = `${source.hostname} has no ${plan.directories.join(' or ')}`;
+      throw new CommandFailedError(`${missing}: without data, leave out --with-data`);
+    }
+    await host.save({ paths });
+    for (const { path, bytes } of images)
+      await target.run('stage-image', [path, `${bytes}`], signal);
+    await target.run('stage', [`${kib}`, ...paths], signal);
+    await target.run('assert-vacant', plan.directories, signal);
+    await this.#warnOfSideEffects(plan, source.hostname);
+    await host.say(
+      `Copying ${paths.join(', ')} (${formatBytes(kib * 1024)}) to ${target.hostname}`,
+    );
+    if (apparentKib - kib > notableHolesKib) {
+      const apparent = formatBytes(apparentKib * 1024);
+      await host.say(
+        `The files have ${apparent} with their holes, all read while the units are stopped`,
+      );
+    }
+    await this.#copy(machines, { isLive: true, comparesContent: false, signal });
+    await target.run('release', plan.units, signal);
+    await target.run('sync', paths, signal);
+    return plan;
+  }
+
+  async #warnOfSideEffects({ units, runAgain }: DataMovePlanBody, source: string): Promise<void> {
+    const { host } = this;
+    for (const job of runAgain)
+      await host.say(`warning: ${job} has finished, and will run again; Once=yes prevents that`);
+    for (const name of units) {
+      const file = (await host.cluster.unit(name)) ?? { options: [] };
+      for (const logs of optionValues(file, 'Service', 'LogsDirectory'))
+        await host.say(
+          `warning: LogsDirectory=${logs} of ${name} is not copied, and stays on ${source}`,
+        );
+    }
+  }
+
+  /** Stops the units and their runs. @returns the etcd revision of the stop */
+  async #stopUnits(directories: readonly string[]): Promise<number> {
+    const { units, ...plan } = await this.#plan();
+    if (plan.directories.join() !== directories.join())
+      throw new CommandFailedError(changedDirectoriesText);
+    const before = this.state.launched.filter((unit) => units.includes(unit));
+    const launched = [...new Set([...before, ...plan.launched])];
+    await this.host.save({ phase: 'stopped', units, launched });
+    await this.host.say(`Stopping ${units.join(', ')}`);
+    // Sockets and timers stop first, or they could start their services again.
+    await this.reachState(units.filter(isTriggerUnit), 'loaded');
+    const revision = await this.reachState(units, 'loaded');
+    await this.stopRuns(units, this.#from);
+    return revision;
+  }
+
+  async #copyAndVerify(machines: Machines, directories: readonly string[]): Promise<void> {
+    const { source, target } = machines;
+    const { paths } = this.state;
+    const signal = this.host.canceled;
+    // A job that had never run may have created its directory since.
+    if (
+      paths.length < directories.length &&
+      (await locate(source, directories)).paths.length > paths.length
+    )
+      throw new CommandFailedError(changedDirectoriesText);
+    await source.run('remember', paths, signal);
+    // The second round finds changes that left a file's size and time alone, and broken hard links.
+    for (const comparesContent of [false, true]) {
+      await this.host.say(
+        comparesContent ? 'Comparing the content of all files' : 'Copying the last changes',
+      );
+      if (comparesContent) await target.run('unlink-staged', paths, signal);
+      await this.#copy(machines, { isLive: false, comparesContent, signal });
+      await this.host.say('Verifying the copy');
+      const [original, copy] = await allOrThrow([
+        source.run('digest', paths, signal),
+        target.run('digest-staged', paths, signal),
+      ]);
+      if (original !== copy) continue;
+      await allOrThrow([source.run('assert-unchanged', paths), target.run('install', paths)]);
+      return;
+    }
+    throw new CommandFailedError(`the copy differs: stop whatever writes to ${paths.join(', ')}`);
+  }
+
+  async #copy({ source, target }: Machines, options: Omit<CopyOptions, 'onBytes'>): Promise<void> {
+    let sent = 0;
+    const onBytes = (bytes: number): void => {
+      sent += bytes;
+      this.host.showBytes(sent);
+    };
+    for (const path of this.state.paths) {
+      await this.host.assertInCharge();
+      await source.steps.copyTo(target.steps, path, { ...options, onBytes });
+    }
+  }
+
+  /**
+   * Renames the old directories, so that no unit can return to them once the copy has run. The copy
+   * is verified, so a lost machine does not keep the units down.
+   * @returns the paths of the old data
+   */
+  async #retire(): Promise<readonly string[]> {
+    const { id, paths } = this.state;
+    try {
+      await (await this.machine(this.#from)).run('retire', paths);
+      return paths.map((path) => `${path}.moved-${id}`);
+    } catch (error) {
+      if (!(error instanceof MachineAbsentError)) throw error;
+      await this.host.say(`warning: ${error.message}, so its old data may keep their names`);
+      return paths;
+    }
+  }
+
+  /** Returns null unless the units are pinned to exactly one machine. */
+  async #pinnedMachine(): Promise<string | null> {
+    const names = [this.state.unit, ...this.state.units];
+    const pins = (await this.host.cluster.pins()).filter(({ unit }) => names.includes(unit));
+    const [machine = null, other] = new Set(pins.map((pin) => pin.machine));
+    return other === undefined ? machine : null;
+  }
+
+  /** Tells by the pins whether the units have moved. @throws if they are on neither machine */
+  async #hasArrived(): Promise<boolean> {
+    const machine = await this.#pinnedMachine();
+    if (machine !== this.#from && machine !== this.state.to)
+      throw new CommandFailedError(movedElsewhereText);
+    return machine === this.state.to;
+  }
+
+  async #plan(): Promise<DataMovePlanBody> {
+    const { unit, to } = this.state;
+    const plan = await this.host.cluster.dataMovePlan(unit, to);
+    if (plan.from === this.#from) return plan;
+    throw new CommandFailedError(`${unit} was moved meanwhile`);
+  }
+}
+
+/**
+ * Returns the real paths of those state directories that exist on a machine, and their total size:
+ * on disk, and with the holes of sparse files.
+ */
+async function locate(machine: LockedMachine<DataMoveStep>, directories: readonly string[]) {
+  const output = await machine.run('locate', directories);
+  const found = [...output.matchAll(/(\d+)\t(\d+)\t(\d+)\t(.+)/g)];
+  const total = (column: number): number =>
+    found.reduce((sum, row) => sum + Number(row[column]), 0);
+  const own = found
+    .map(([, , , bytes, path = '']) => ({ path, bytes: Number(bytes) }))
+    .filter(({ path }) => directories.includes(publicStatePath(path)));
+  const images = own.filter(({ bytes }) => bytes > 0);
+  return { paths: own.map(({ path }) => path), images, kib: total(1), apparentKib: total(2) };
+}

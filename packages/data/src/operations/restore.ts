@@ -1,0 +1,129 @@
+import { CommandFailedError } from '@muster/core';
+import type { DataRestorePlanBody } from '@muster/protocol';
+import type { DataRestoreStep } from '../scripts/restore-script.ts';
+import { DataProcedure } from './procedure.ts';
+import type { LockedMachine } from './procedure.ts';
+import { chooseSnapshot, matchSnapshot, parseSnapshots } from './snapshots.ts';
+import type { DataSnapshot, RestoredDirectory } from './snapshots.ts';
+
+type Target = LockedMachine<DataRestoreStep>;
+
+/**
+ * Restores the data of a unit and of those that share its machine. Nothing stops before the data
+ * are downloaded. From then until they are complete, the machine refuses to start the units.
+ */
+export class DataRestore extends DataProcedure<DataRestoreStep> {
+  protected async advance(): Promise<void> {
+    const { host } = this;
+    // An interrupted switch begins again with the download, because a dump may be half loaded.
+    if (this.state.phase === 'switching') await host.save({ phase: 'stopped' });
+    const target = await this.machine(this.state.to);
+    if (this.state.phase !== 'starting') await this.#replace(target);
+    await target.run('release', this.#services());
+    const { unit, launched } = this.state;
+    if (!launched.includes(unit)) await host.say(`${unit} was not launched, and stays so.`);
+    if (launched.length > 0) await host.say(`Starting ${launched.join(', ')}`);
+    await this.writeState(launched, 'launched');
+  }
+
+  /** Removes the download. Units that have been stopped stay so, because their data may be partial. */
+  protected async revert(): Promise<boolean> {
+    if (this.state.phase === 'copying') await this.host.save({ phase: 'reverting' });
+    await this.cleanUp('discard');
+    return this.state.phase === 'reverting';
+  }
+
+  async #replace(target: Target): Promise<void> {
+    const { host } = this;
+    const first = await this.#plan();
+    await this.countAttempt();
+    const snapshot = await this.#findSnapshot(target);
+    const directories =
+      snapshot === null ? [] : matchSnapshot(snapshot, first, this.state.unit).directories;
+    const paths = snapshot === null ? first.directories : directories.map(({ path }) => path);
+    await host.save({ paths });
+    await target.run('prepare', [`${Math.ceil((snapshot?.bytes ?? 0) / 1024)}`, ...paths]);
+    if (snapshot !== null) await this.#download(target, snapshot, directories);
+    const plan = await this.#plan();
+    if (plan.directories.join() !== first.directories.join())
+      throw new CommandFailedError('the directories have changed meanwhile: try again');
+    await this.#stopUnits(target, plan);
+    for (const old of (await target.run('set-aside', paths)).match(/.+/g) ?? [])
+      await host.say(`The old data stay in ${target.hostname}:${old} until you remove them.`);
+    if (snapshot !== null) await target.run('install', paths);
+    await this.#loadUnits(plan);
+    if (snapshot?.method === 'dump') await this.#loadDump(plan);
+    // Once the next phase is stored, the units start with whatever a power cut has left of the data.
+    await target.run('sync', []);
+    await host.save({ phase: 'starting' });
+  }
+
+  async #findSnapshot(target: Target): Promise<DataSnapshot | null> {
+    const { unit, snapshot: id } = this.state;
+    if (id === 'empty') return null;
+    const all = parseSnapshots(await target.run('snapshots', [unit], this.host.canceled));
+    return chooseSnapshot(all, { unit, id });
+  }
+
+  async #download(
+    target: Target,
+    { id }: DataSnapshot,
+    directories: readonly RestoredDirectory[],
+  ): Promise<void> {
+    const { host } = this;
+    const onOutput = (kib: string): void => host.showBytes((parseInt(kib) || 0) * 1024);
+    for (const { saved, path, bytes } of directories) {
+      await host.say(`Downloading ${path} to ${target.hostname}`);
+      const args = [this.state.unit, id, saved, path, `${bytes}`];
+      await target.run('download', args, host.canceled, onOutput);
+    }
+  }
+
+  /** Unloads the units, because only then can their pins change without the old machine. */
+  async #stopUnits(target: Target, plan: DataRestorePlanBody): Promise<void> {
+    const { units, from, directories } = plan;
+    const having = (state: 'launched' | 'loaded'): string[] =>
+      units.filter((unit) => [...plan[state], ...this.state[state]].includes(unit));
+    const launched = having('launched');
+    const loaded = having('loaded').filter((unit) => !launched.includes(unit));
+    await this.beginSwitch({ units, launched, loaded });
+    if (from === null) await this.writeState(units, 'inactive');
+    else {
+      if (from.id !== plan.machine)
+        await this.host.say(
+          `The newer data stay on ${from.hostname}, in ${directories.join(', ')}.`,
+        );
+      await this.host.say(`Stopping ${units.join(', ')}`);
+      await this.reachState(units, 'inactive');
+    }
+    await target.run('guard', this.#services());
+    await this.stopRuns(this.#services(), plan.machine);
+  }
+
+  async #loadUnits({ sticky, machine }: DataRestorePlanBody): Promise<void> {
+    for (const name of sticky) {
+      const { result } = await this.host.cluster.moveUnit(name, machine, { leaveData: true });
+      if (result === 'begun')
+        throw new CommandFailedError(`${name} was loaded meanwhile: try again`);
+    }
+    const { unit, launched, loaded } = this.state;
+    await this.reachState([...new Set([unit, ...launched, ...loaded])], 'loaded');
+  }
+
+  async #loadDump({ machine, restoreCommand }: DataRestorePlanBody): Promise<void> {
+    const { host } = this;
+    const place = await host.cluster.runPlace(this.state.unit, machine);
+    await host.say('Running RestoreCommand=');
+    const output = await host.steps(place, 'command', 'restore').run(restoreCommand ?? 'false', []);
+    if (!output.includes('restore-done'))
+      throw new CommandFailedError("the container's entrypoint has not run RestoreCommand=");
+  }
+
+  #plan(): Promise<DataRestorePlanBody> {
+    return this.host.cluster.dataRestorePlan(this.state.unit, this.state.to);
+  }
+
+  #services(): string[] {
+    return this.state.units.filter((unit) => unit.endsWith('.service'));
+  }
+}

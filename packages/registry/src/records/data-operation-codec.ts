@@ -1,0 +1,33 @@
+import { dataOperationKinds, dataOperationPhases, dataOperationResults } from '@muster/core';
+import type { DataOperation } from '@muster/core';
+import * as field from './fields.ts';
+import { namedCodec } from './table-codec.ts';
+
+export const { encode: encodeDataOperation, parse: parseDataOperation } = namedCodec<
+  DataOperation,
+  'unit'
+>('unit', {
+  kind: field.oneOf(dataOperationKinds),
+  id: field.text,
+  from: field.optional(field.text),
+  to: field.text,
+  snapshot: field.optional(field.text),
+  phase: field.oneOf(dataOperationPhases),
+  units: field.texts,
+  launched: field.texts,
+  loaded: field.texts,
+  paths: field.texts,
+  oldData: field.texts,
+  attempts: field.count,
+  error: field.optional(field.text),
+  origin: field.origin,
+  requestedAt: field.count,
+  claim: field.optional(field.count),
+  timeoutMs: field.optional(field.count),
+  isCanceled: field.trueOrAbsent,
+  messages: field.texts,
+  bytes: field.optional(field.count),
+  waitsFor: field.optional(field.text),
+  result: field.optional(field.oneOf(dataOperationResults)),
+  endedAt: field.optional(field.amount),
+});
