@@ -16,6 +16,8 @@ import {
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { Terminal } from '../output/terminal.ts';
 import type { CommandContext } from './context.ts';
+import { localApiSocket } from './endpoint-option.ts';
+import type { EndpointOptions } from './endpoint-option.ts';
 import { parseSshDestination } from './ssh-arguments.ts';
 import type { Tunnel, TunnelRoute } from './tunnel.ts';
 
@@ -61,6 +63,16 @@ export function selectedCluster(environment: Environment): string | null {
   const read = () => readFileWithLimit(path.join(configDirectory(environment), 'context'));
   const name = tryOrNull(read)?.toString().trim() ?? '';
   return name !== '' && existsSync(loginDirectory(name, environment)) ? name : null;
+}
+
+/** Returns the login that the global options choose, or null if they choose another way. */
+export function chosenLogin(
+  { cluster, endpoint, tunnel }: EndpointOptions,
+  environment: Environment,
+): Login | null {
+  const isOtherWay = endpoint !== undefined || tunnel !== undefined || localApiSocket() !== null;
+  const name = cluster ?? (isOtherWay ? null : selectedCluster(environment));
+  return name === null ? null : readLogin(name, environment);
 }
 
 export function selectCluster(name: string, environment: Environment): void {
@@ -148,7 +160,7 @@ function writeUrlFile(file: string, urls: readonly string[]): void {
 }
 
 /** Writes a file atomically, so that readers never see a part of it. @throws {CommandFailedError} */
-function writeFileAtomically(file: string, text: string, mode = 0o644): void {
+export function writeFileAtomically(file: string, text: string, mode = 0o644): void {
   const temporary = `${file}.${process.pid}-${Date.now()}`;
   try {
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });

@@ -22,8 +22,13 @@ export async function confirm(
 ): Promise<void> {
   if (yes) return;
   if (!canPrompt) throw new UsageError('there is no terminal to ask on: say --yes if you mean it');
+  if (!(await askYesOrNo(question))) throw new CommandFailedError('nothing was changed');
+}
+
+/** The caller checks that there is a terminal. */
+export async function askYesOrNo(question: string): Promise<boolean> {
   const answer = await ask(`${question} [y/N] `);
-  if (!/^y(?:es)?$/i.test(answer.trim())) throw new CommandFailedError('nothing was changed');
+  return /^y(?:es)?$/i.test(answer.trim());
 }
 
 /** Resolves with '' if the input ends, for example with Ctrl-D. */

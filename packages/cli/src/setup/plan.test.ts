@@ -1,6 +1,10 @@
+import { checkNetwork, readNetwork } from './network.ts';
 import { addressCandidates, chooseFirstServer, planHosts } from './plan.ts';
 import type { ClusterFacts, SetupWishes } from './plan.ts';
 import type { HostFacts, Role } from './probe.ts';
+import type { Host } from './ssh-host.ts';
+import { missingUfwCommands } from './ufw.ts';
+import { planWarnings } from './warnings.ts';
 
 const idOf = (name: string): string => Buffer.from(name).toString('hex').padEnd(32, '0');
 const addressOf = (name: string): string => `203.0.113.${name.charCodeAt(0)}`;
@@ -9,6 +13,10 @@ function fresh(shown: string, changes: Partial<HostFacts> = {}): HostFacts {
   return {
     shown,
     id: idOf(shown),
+    hostname: shown,
+    proxyPorts: [],
+    stoppedWebServers: [],
+    ufw: null,
     system: 'Debian 13',
     architecture: 'amd64',
     addresses: [addressOf(shown)],
@@ -34,9 +42,20 @@ function member(shown: string, role: Role, changes: Partial<HostFacts> = {}, clu
   });
 }
 
-const clusterOf = (servers: string, present = servers): ClusterFacts => ({
-  servers: Array.from(servers, (name) => ({ machine: idOf(name), name, address: addressOf(name) })),
-  present: Array.from(present, (hostname) => ({ id: idOf(hostname), hostname })),
+const clusterOf = (servers: string, present = servers, leaving = ''): ClusterFacts => ({
+  servers: Array.from(servers, (name) => ({
+    machine: idOf(name),
+    name,
+    address: addressOf(name),
+    isDown: !present.includes(name),
+    isLeaving: leaving.includes(name),
+  })),
+  present: Array.from(present, (hostname) => ({
+    id: idOf(hostname),
+    hostname,
+    address: addressOf(hostname),
+  })),
+  packages: [],
 });
 
 function plan(hosts: HostFacts[], changes: Partial<SetupWishes> = {}, cluster = clusterOf('')) {
@@ -140,4 +159,65 @@ test("a private address comes first, unless it is that of a bridge or there's no
   const b = fresh('b', { addresses: ['203.0.113.2', '172.17.0.1'] });
   expect(addressCandidates(a, [a, b])).toEqual(['10.0.0.1', '203.0.113.1']);
   expect(addressCandidates(a, [a])[0]).toBe('203.0.113.1');
+});
+
+const warnings = (hosts: HostFacts[], cluster = clusterOf(''), packages: string[] = []): string =>
+  planWarnings(plan(hosts, {}, cluster), cluster, packages).join('\n');
+
+test('a dead server is named, and a new host takes its place once it is forgotten', () => {
+  const hosts = [member('a', 'server'), fresh('d')];
+  const [dead, forgotten] = [clusterOf('abc', 'ab'), clusterOf('abc', 'ab', 'c')];
+  expect(warnings(hosts, dead)).toMatch(`machine forget ${idOf('c')}`);
+  expect(steps(hosts, {}, forgotten)).toBe('server:null server:join');
+  expect(warnings(hosts, forgotten)).toBe('');
+});
+
+test('the plan warns of enabled web servers, equal host names, and members without a new package', () => {
+  const a = member('a', 'server');
+  expect(warnings([fresh('d', { stoppedWebServers: ['nginx'] })])).toMatch('disable nginx');
+  expect(warnings([a, fresh('d', { hostname: 'a' })])).toMatch('a and d have the same host name');
+  expect(warnings([a, fresh('d', { hostname: 'b' })], clusterOf('ab'))).toMatch('d and another');
+  expect(warnings([a], clusterOf('ab'), ['restic'])).toMatch('get restic: name b too');
+});
+
+test("ufw gets only the rules that it lacks and can take, and the proxy's only with a proxy", () => {
+  const ufw = { commands: ['ufw route allow in on podman+'], hasIpv6: false };
+  const machines = [
+    { id: idOf('a'), address: addressOf('a') },
+    { id: idOf('b'), address: '10.0.0.2' },
+    { id: idOf('b'), address: '2001:db8::2' },
+  ];
+  const commands = (host: HostFacts) =>
+    plan([host]).flatMap((each) => missingUfwCommands(each, machines));
+  expect(commands(member('a', 'server', { ufw }))).toEqual([
+    'ufw allow from 10.0.0.2',
+    'ufw allow in on podman+ to any port 53',
+    'ufw route allow out on podman+ from 10.0.0.2',
+  ]);
+  expect(commands(fresh('a', { ufw }))).toContain('ufw allow 443/tcp');
+  expect(commands(fresh('a'))).toEqual([]);
+});
+
+test.each<[Role, string, string, 'problems' | 'warnings', string]>([
+  ['server', 'd', '', 'problems', 'a cannot reach d on port 7450, 7451, 7452, 20000 at'],
+  ['server', 'd', '20000', 'warnings', 'a cannot reach d on port 20000 at'],
+  ['server', 'b', '', 'problems', 'If b has ufw, name it too'],
+  ['worker', 'd', '', 'warnings', 'a cannot reach d on port 7450, 20000 at'],
+  ['worker', 'a', '', 'problems', 'd cannot reach a on port 7450'],
+])('a new %s, with a firewall at %s/%s, has %s', async (role, closed, port, kind, text) => {
+  const read: Host['read'] = async (step, { args = [] } = {}) =>
+    step === 'reach'
+      ? args.filter((target) => !target.startsWith(`${addressOf(closed)}/${port}`)).join('\n')
+      : `${addressOf('a')} ${addressOf('d')}`;
+  const cluster = clusterOf('ab');
+  const hosts = plan([member('a', 'server'), fresh('d')], { role }, cluster).map((each) => ({
+    ...each,
+    host: { read } as Host,
+  }));
+  const network = await readNetwork({ hosts, first: hosts[0]!, cluster }, undefined);
+  expect(await checkNetwork(network)).toMatchObject({
+    problems: [],
+    warnings: [],
+    [kind]: [expect.stringContaining(text)],
+  });
 });

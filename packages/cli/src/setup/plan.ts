@@ -3,7 +3,7 @@ import { CommandFailedError } from '../args/errors.ts';
 import type { HostFacts, Member, Role } from './probe.ts';
 
 export interface SetupWishes {
-  /** The Debian packages of `--install`. */
+  /** The Debian packages of `--install`, and those that the cluster remembers. */
   readonly install: readonly string[];
   readonly role?: Role | undefined;
   readonly name?: string | undefined;
@@ -19,8 +19,17 @@ export interface ClusterFacts {
     readonly machine: string | null;
     readonly name: string;
     readonly address: string;
+    readonly isDown: boolean;
+    /** The server was forgotten or has left, and is listed only until its vote is gone. */
+    readonly isLeaving: boolean;
   }[];
-  readonly present: readonly { readonly id: string; readonly hostname: string }[];
+  readonly present: readonly {
+    readonly id: string;
+    readonly hostname: string;
+    readonly address: string | null;
+  }[];
+  /** The Debian packages that earlier runs of setup have installed. */
+  readonly packages: readonly string[];
 }
 
 export interface HostPlan extends HostFacts {
@@ -36,8 +45,17 @@ export interface HostPlan extends HostFacts {
 /** Each new machine gets the programs for the proxy and the firewall. */
 export const basePackages = ['haproxy', 'nftables'];
 
-export function memberOf({ member }: HostFacts): Member | null {
+export function intactMembershipOf({ member }: HostFacts): Member | null {
   return member === 'damaged' ? null : member;
+}
+
+export function isNewHost({ member, pending }: HostFacts): boolean {
+  return member === null && pending === null;
+}
+
+/** Returns the ports on which a host receives visitors, or will after setup. */
+export function proxyPortsOf({ step, proxyPorts }: HostPlan): readonly number[] {
+  return step === null ? proxyPorts : [80, 443];
 }
 
 /**
@@ -48,9 +66,9 @@ export function chooseFirstServer<T extends HostFacts>(
   hosts: readonly T[],
   wishes: SetupWishes,
 ): T {
-  const members = hosts.filter((host) => memberOf(host) !== null);
+  const members = hosts.filter((host) => intactMembershipOf(host) !== null);
   const begun = hosts.find(({ pending }) => pending?.step === 'init');
-  const servers = members.filter((host) => memberOf(host)?.role === 'server');
+  const servers = members.filter((host) => intactMembershipOf(host)?.role === 'server');
   const first =
     members.length === 0
       ? (begun ?? hosts[0])
@@ -104,8 +122,8 @@ function foundingProblems(hosts: readonly HostFacts[], { name, logins }: SetupWi
 }
 
 function memberProblems(hosts: readonly HostFacts[], { name, logins }: SetupWishes): string[] {
-  const members = hosts.filter((host) => memberOf(host) !== null);
-  const clusters = [...groupBy(members, (host) => memberOf(host)?.cluster ?? '')];
+  const members = hosts.filter((host) => intactMembershipOf(host) !== null);
+  const clusters = [...groupBy(members, (host) => intactMembershipOf(host)?.cluster ?? '')];
   const remedy = 'leave it out, or run "musterctl leave" there';
   const [[cluster, own] = ['', []], ...others] = clusters;
   if (others.length > 0)
@@ -135,23 +153,24 @@ export function planHosts<T extends HostFacts>(
   cluster: ClusterFacts,
   wishes: SetupWishes,
 ): (T & HostPlan)[] {
-  const isNew = (host: HostFacts): boolean => host.member === null && host.pending === null;
-  refuseIfAny(hosts.filter(isNew).flatMap((host) => clashes(host, cluster)));
+  refuseIfAny(hosts.filter(isNewHost).flatMap((host) => clashes(host, cluster)));
   const founds = first.member === null || first.pending?.step === 'init';
   if (founds) refuseIfAny(hosts.flatMap(takenPortProblems));
   const begunRole = ({ pending }: HostFacts): Role | null =>
     pending === null || pending.step === 'init' ? null : pending.step;
   const servers = new Set([
     first.id,
-    ...cluster.servers.map(({ machine, address }) => machine ?? address),
+    ...cluster.servers
+      .filter(({ isLeaving }) => !isLeaving)
+      .map(({ machine, address }) => machine ?? address),
     ...hosts
-      .filter((host) => (memberOf(host)?.role ?? begunRole(host)) === 'server')
+      .filter((host) => (intactMembershipOf(host)?.role ?? begunRole(host)) === 'server')
       .map(({ id }) => id),
   ]);
   // A cluster on an external etcd has no workers.
-  const wanted = wishes.role ?? (memberOf(first)?.etcd ? 'server' : null);
+  const wanted = wishes.role ?? (intactMembershipOf(first)?.etcd ? 'server' : null);
   return hosts.map((facts) => {
-    const member = memberOf(facts);
+    const member = intactMembershipOf(facts);
     const old =
       member === null
         ? cluster.servers.find(({ address }) => facts.addresses.includes(address))
@@ -167,7 +186,7 @@ export function planHosts<T extends HostFacts>(
     return {
       ...facts,
       role,
-      replaces: old?.machine === facts.id ? null : (old?.machine ?? null),
+      replaces: old?.machine === facts.id || old?.isLeaving ? null : (old?.machine ?? null),
       installsMuster: facts.muster !== 'newer' && (facts.muster !== 'same' || facts.isUpgrading),
       packages: facts.missing.filter((name) => member === null || wishes.install.includes(name)),
       step: facts === first && founds ? 'init' : joins ? 'join' : null,
@@ -178,7 +197,7 @@ export function planHosts<T extends HostFacts>(
 export function takenPortProblems({ shown, takenPorts }: HostFacts): string[] {
   if (takenPorts.length === 0) return [];
   return [
-    `${shown} has a program on port ${takenPorts.join(' and ')}, so the proxy cannot start there: stop that program, or leave this host out`,
+    `${shown} has a program on port ${takenPorts.join(' and ')}, so the proxy cannot start there: turn that program off with "systemctl disable --now", or leave this host out`,
   ];
 }
 
@@ -217,6 +236,6 @@ function refuseIfAny(problems: readonly string[]): void {
   if (problems.length > 0) refuse(problems);
 }
 
-export function refuse(problems: readonly string[]): never {
-  throw new CommandFailedError(['nothing was changed', ...problems].join('\n  '));
+export function refuse(problems: readonly string[], headline = 'nothing was changed'): never {
+  throw new CommandFailedError([headline, ...problems].join('\n  '));
 }

@@ -1,57 +1,50 @@
-import { ApiError, urlOfAddress } from '@muster/client';
 import { escapeControls, forEachLimited, manualPage, messageOf, tryOrNull } from '@muster/core';
-import { apiPort, caFingerprintOf } from '@muster/trust';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
+import { caFingerprintOf } from '@muster/trust';
+import { CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
-import { userName } from '../connection/create-context.ts';
-import { logIn, readdressLogin } from '../connection/log-in.ts';
 import { readLogin, savedClusterNames } from '../connection/logins.ts';
 import type { SshOptions } from '../connection/ssh-arguments.ts';
-import { confirm } from '../output/confirm.ts';
+import { askYesOrNo, confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { formatTable } from '../output/table.ts';
 import {
+  addUfwRules,
   askServer,
   closePorts,
   deployProxy,
   initOn,
   installOn,
   joinOn,
-  withToken,
+  readCluster,
+  rememberPackages,
 } from './host-steps.ts';
 import type { StepReporter } from './host-steps.ts';
-import type { PackageSource } from './package-source.ts';
-import {
-  addressCandidates,
-  basePackages,
-  chooseFirstServer,
-  memberOf,
-  planHosts,
-  refuse,
-  takenPortProblems,
-} from './plan.ts';
+import type { InstallationFiles } from './installation-files.ts';
+import { checkNetwork, machinesAt, readNetwork } from './network.ts';
+import type { Network } from './network.ts';
+import { basePackages, chooseFirstServer, planHosts, refuse } from './plan.ts';
 import type { ClusterFacts, HostPlan, SetupWishes } from './plan.ts';
-import { probeHost, reachableAddresses } from './probe.ts';
+import { probeHost } from './probe.ts';
 import type { HostFacts } from './probe.ts';
+import { saveDestinations, saveLogin } from './save-login.ts';
 import type { Host } from './ssh-host.ts';
+import { missingUfwCommands } from './ufw.ts';
+import { visitorWarnings } from './visitors.ts';
+import { planWarnings } from './warnings.ts';
 
 export interface SetupOptions
   extends SshOptions, ConfirmOptions, Pick<SetupWishes, 'install' | 'role' | 'name'> {
   readonly address?: string;
   readonly debianEtcd?: boolean;
+  readonly ufw?: boolean;
 }
 
-type PlannedHost = HostPlan & { readonly host: Host };
-
-interface Setup {
+interface Setup extends Network {
   readonly context: CommandContext;
   readonly options: SetupOptions;
-  readonly source: PackageSource;
-  readonly hosts: readonly PlannedHost[];
-  /** The server on which commands of the cluster run. */
-  readonly first: HostFacts & { readonly host: Host };
-  /** The address of `first`. */
-  readonly address: string;
+  readonly source: InstallationFiles;
+  /** The packages of `--install` that the cluster does not remember yet. */
+  readonly newPackages: readonly string[];
   readonly logins: SetupWishes['logins'];
   readonly step: StepReporter;
 }
@@ -60,64 +53,60 @@ interface Setup {
 export async function setUpHosts(
   context: CommandContext,
   connected: readonly Host[],
-  source: PackageSource,
+  source: InstallationFiles,
   options: SetupOptions,
 ): Promise<void> {
-  const { terminal } = context;
   const setup = await prepare(context, connected, source, options);
-  const { hosts, first, address, step } = setup;
-  const founds = hosts.some((host) => host.step === 'init');
-  terminal.print(planLines(setup).join('\n'));
-  const joining = hosts.filter((each) => each.step === 'join');
-  for (const problem of joining.flatMap(takenPortProblems))
-    terminal.printError(`warning: ${problem}`);
-  if (hosts.some((host) => changesOf(host, source).length > 0))
-    await confirm(terminal, options, 'Make these changes?');
+  const { hosts, first, newPackages, step } = setup;
+  const founds = first.step === 'init';
+  const { address, isNetworkOpen } = await confirmPlanAndOpenNetwork(setup);
   await installEverywhere(setup);
   if (founds) {
     await initOn(first.host, address, step);
     await closePorts(first.host, step);
   }
+  // This fails while a machine has an older muster, which must not keep hosts from joining.
+  if (newPackages.length > 0)
+    await rememberPackages(first.host, newPackages).catch((error: unknown) =>
+      warn(context, [
+        `the cluster has not stored the packages, so repeat --install next time: ${messageOf(error)}`,
+      ]),
+    );
   try {
-    for (const { host, role } of joining)
+    for (const { host, role } of hosts.filter((each) => each.step === 'join'))
       await joinOn(host, { role, address, server: first.host }, step);
     if (founds) await deployProxy(first.host, step);
   } catch (error) {
     // The login keeps a later run with other hosts from starting a second cluster.
-    const founder = hosts.filter(({ host }) => host === first.host);
-    if (founds) await saveLogin({ ...setup, hosts: founder }).catch(() => {});
+    if (founds) await saveLogin({ ...setup, hosts: [first] }).catch(() => {});
     throw error;
   }
-  await assertMembersPresent(setup);
+  const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
+  assertMembersPresent(hosts, present);
   await saveLogin(setup);
-  for (const { shown, replaces } of hosts.filter((each) => each.replaces !== null))
-    terminal.print(
-      `${shown} replaces a lost server. Restore the data of its sticky units, and run: musterctl machine forget ${replaces}`,
-    );
-  if (!founds) return terminal.print('All hosts are set up.');
-  terminal.print('The cluster is ready. Next: "musterctl new STACK" and "musterctl apply units".');
-  terminal.print(
-    `Traffic between units is not encrypted: see ${manualPage('docs/guides/firewall.md')}`,
-  );
+  saveDestinations(setup, present);
+  const closed = await visitorWarnings(hosts);
+  warn(context, closed);
+  context.terminal.print(closingLines(setup, isNetworkOpen && closed.length === 0).join('\n'));
 }
 
 async function prepare(
   context: CommandContext,
   connected: readonly Host[],
-  source: PackageSource,
+  source: InstallationFiles,
   options: SetupOptions,
 ): Promise<Setup> {
   const { terminal, environment } = context;
-  const wanted = {
-    version: source.version,
-    packages: [...new Set([...basePackages, ...options.install])],
-  };
-  const probed = await Promise.all(
-    connected.map(async (host) => {
-      const onLine = (line: string) => terminal.printError(`${host.destination.shown}: ${line}`);
-      return { ...(await probeHost(host, wanted, onLine)), host };
-    }),
-  );
+  const probeAll = (install: readonly string[]) =>
+    Promise.all(
+      connected.map(async (host) => {
+        const onLine = (line: string) =>
+          line === '' || terminal.printError(`${host.destination.shown}: ${line}`);
+        await host.read('wait-for-lock', { onLine });
+        const packages = [...new Set([...basePackages, ...install])];
+        return { ...(await probeHost(host, { version: source.version, packages })), host };
+      }),
+    );
   const logins = new Map(
     savedClusterNames(environment).map((name) => {
       const fingerprint = tryOrNull(() => caFingerprintOf(readLogin(name, environment).tls.ca));
@@ -125,24 +114,82 @@ async function prepare(
     }),
   );
   const wishes = { ...options, architectures: source.architectures, logins };
+  let probed = await probeAll(options.install);
+  const cluster = await clusterFacts(context, chooseFirstServer(probed, wishes), probed);
+  const install = [...cluster.packages, ...options.install];
+  if (install.some((name) => !options.install.includes(name))) probed = await probeAll(install);
   const server = chooseFirstServer(probed, wishes);
-  const isAsked = server.member !== null && probed.some(({ member }) => member === null);
-  const cluster =
-    isAsked && (server.isMusterdActive || server.pending === null)
-      ? await readCluster(server.host)
-      : { servers: [], present: [] };
-  const hosts = planHosts(probed, server, cluster, wishes);
+  const hosts = planHosts(probed, server, cluster, { ...wishes, install });
+  const first = hosts[probed.indexOf(server)];
+  if (first === undefined) throw new Error('the plan lacks the first server');
   const step: StepReporter = ({ destination: { shown } }, text) => {
     terminal.print(`${shown}: ${text}`);
     return (line) => line.trim() === '' || terminal.progress(`${shown}: ${line}`);
   };
-  const address = await chooseAddress(hosts, server, options);
-  return { context, options, source, hosts, first: server, address, logins, step };
+  const network = await readNetwork({ hosts, first, cluster }, options.address);
+  const newPackages = options.install.filter((name) => !cluster.packages.includes(name));
+  return { ...network, context, options, source, newPackages, logins, step };
+}
+
+async function clusterFacts(
+  context: CommandContext,
+  server: HostFacts & { readonly host: Host },
+  hosts: readonly HostFacts[],
+): Promise<ClusterFacts> {
+  const none = { servers: [], present: [], packages: [] };
+  if (server.member === null || (!server.isMusterdActive && server.pending !== null)) return none;
+  try {
+    return await readCluster(server.host);
+  } catch (error) {
+    if (hosts.some(({ member }) => member === null)) throw error;
+    // An upgrade may be what repairs the cluster, and members keep their roles anyway.
+    warn(context, [
+      `the plan ignores the cluster's packages and other machines: ${messageOf(error)}`,
+    ]);
+    return none;
+  }
+}
+
+/** The network is checked before any change, except where the check needs new rules in ufw. */
+async function confirmPlanAndOpenNetwork(setup: Setup) {
+  const { context, options, source, hosts, cluster, candidates, step } = setup;
+  const { terminal } = context;
+  const check = async (headline?: string) => {
+    const { address, problems, warnings } = await checkNetwork(setup);
+    if (problems.length > 0) refuse(problems.map(escapeControls), headline);
+    warn(context, warnings);
+    return { address, isNetworkOpen: warnings.length === 0 };
+  };
+  const machines = candidates.flatMap((candidate) => machinesAt(setup, candidate));
+  const rules = hosts
+    .map((plan) => ({ ...plan, commands: missingUfwCommands(plan, machines) }))
+    .filter(({ commands }) => commands.length > 0);
+  let checked = rules.length === 0 ? await check() : null;
+  terminal.print(planLines(setup, checked?.address ?? candidates.join(' or ')).join('\n'));
+  for (const { shown, commands } of rules)
+    terminal.print([`ufw on ${shown} needs these rules:`, ...commands].join('\n  '));
+  warn(context, planWarnings(hosts, cluster, setup.newPackages));
+  if (checked === null && !(await wantsUfwRules(setup))) {
+    warn(context, ['ufw stays as it is: add these rules yourself, or run setup with --ufw']);
+    checked = await check();
+  }
+  if (hosts.some((host) => changesOf(host, source).length > 0))
+    await confirm(terminal, options, 'Make these changes?');
+  if (checked !== null) return checked;
+  await Promise.all(rules.map(({ host, commands }) => addUfwRules(host, commands, step)));
+  return check('nothing was changed but the rules of ufw');
+}
+
+/** `--yes` is not enough, because ports may be closed on purpose. */
+async function wantsUfwRules({ context, options }: Setup): Promise<boolean> {
+  if (options.ufw === true) return true;
+  return (
+    options.yes !== true && context.terminal.canPrompt && askYesOrNo('Add these rules to ufw?')
+  );
 }
 
 /** A machine that the cluster has forgotten still has the files of a member. */
-async function assertMembersPresent({ hosts, first }: Setup): Promise<void> {
-  const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
+function assertMembersPresent(hosts: readonly HostPlan[], present: ClusterFacts['present']): void {
   const absent = hosts.find(({ id }) => !present.some((machine) => machine.id === id));
   if (absent === undefined) return;
   throw new CommandFailedError(
@@ -150,50 +197,32 @@ async function assertMembersPresent({ hosts, first }: Setup): Promise<void> {
   );
 }
 
-async function readCluster(server: Host): Promise<ClusterFacts> {
-  return {
-    servers: await askServer(server, 'servers'),
-    present: await askServer(server, 'list-machines'),
-  };
+function warn({ terminal }: CommandContext, warnings: readonly string[]): void {
+  for (const warning of warnings) terminal.printError(`warning: ${escapeControls(warning)}`);
 }
 
-/** Returns an address of the first server that all joining hosts reach. */
-async function chooseAddress(
-  hosts: readonly PlannedHost[],
-  facts: Setup['first'],
-  { address }: SetupOptions,
-): Promise<string> {
-  const begun = facts.pending?.step === 'init' ? facts.pending.address : undefined;
-  const fixed = memberOf(facts)?.address ?? begun ?? address;
-  if (address !== undefined && address !== fixed)
-    refuse([
-      `${facts.shown} has a cluster at ${fixed}: leave out --address, or run "musterctl leave --force" there to start over`,
-    ]);
-  if (address !== undefined && !facts.addresses.includes(address))
-    throw new UsageError(
-      `--address ${address} is no address of ${facts.shown}, which has ${facts.addresses.join(', ')}`,
+function closingLines({ hosts, first }: Setup, isReachable: boolean): string[] {
+  const doubt = 'but visitors may not get through: see the warnings above.';
+  if (first.step === 'init')
+    return [
+      `${isReachable ? 'The cluster is ready.' : `The cluster runs, ${doubt}`} Next: "musterctl new STACK" and "musterctl apply units".`,
+      `Traffic between units is not encrypted: see ${manualPage('docs/guides/firewall.md')}`,
+    ];
+  const replacements = hosts
+    .filter(({ replaces }) => replaces !== null)
+    .map(
+      ({ shown, replaces }) =>
+        `${shown} replaces a lost server. Restore the data of its sticky units, and run: musterctl machine forget ${replaces}`,
     );
-  const candidates = fixed === undefined ? addressCandidates(facts, hosts) : [fixed];
-  const joining = hosts.filter(({ step }) => step === 'join');
-  const reached = await reachableAddresses(
-    joining.map(({ host }) => host),
-    facts,
-    candidates,
-  );
-  const common = candidates.find((each) => reached.every((own) => own.includes(each)));
-  if (common !== undefined) return common;
-  const cutOff = joining.filter((_, i) => reached[i]?.length === 0);
-  const who = (cutOff.length > 0 ? cutOff : joining).map((each) => each.shown).join(' and ');
-  return refuse([
-    candidates.length === 0
-      ? `${facts.shown} has no IP address of its own`
-      : `${who} cannot reach ${facts.shown} on port ${apiPort} at ${candidates.join(' or ')}: let the hosts reach each other on all ports`,
-  ]);
+  return [
+    ...replacements,
+    isReachable ? 'All hosts are set up.' : `All hosts are members, ${doubt}`,
+  ];
 }
 
 function changesOf(
   { member, installsMuster, packages, step }: HostPlan,
-  { version }: PackageSource,
+  { version }: InstallationFiles,
 ): string[] {
   const isUpgrade = installsMuster && member !== null;
   const names = [...(installsMuster && !isUpgrade ? [`muster ${version}`] : []), ...packages];
@@ -204,7 +233,7 @@ function changesOf(
   ];
 }
 
-function planLines({ hosts, first, address, source }: Setup): string[] {
+function planLines({ hosts, first, source, newPackages }: Setup, address: string): string[] {
   const rows = hosts.map((host) => {
     const changes = changesOf(host, source).join('; ') || 'none';
     return [host.shown, host.system, host.role, changes].map(escapeControls);
@@ -215,6 +244,7 @@ function planLines({ hosts, first, address, source }: Setup): string[] {
       ? `${verb} cluster at ${address}, with the firewall and the proxy:`
       : `The cluster of ${first.shown}:`,
     ...formatTable(['HOST', 'SYSTEM', 'ROLE', 'CHANGES'], rows, false),
+    ...(newPackages.length > 0 ? [`Later hosts will get ${newPackages.join(', ')} too.`] : []),
   ];
 }
 
@@ -238,45 +268,4 @@ async function installEverywhere({ context, options, source, hosts, step }: Setu
     ({ install }) => install().catch((error: unknown) => void failures.push(messageOf(error))),
   );
   if (failures.length > 0) throw new CommandFailedError(failures.join('\n'));
-}
-
-/** A login that this computer has for the cluster keeps its name and role. */
-async function saveLogin({ context, options, source, hosts, first, logins }: Setup): Promise<void> {
-  const members = await Promise.all(
-    hosts
-      .filter(({ role }) => role === 'server')
-      .map(async ({ host }) => {
-        const member = memberOf(await probeHost(host, { ...source, packages: [] }, () => {}));
-        return {
-          host: host.destination,
-          url: urlOfAddress(member?.address ?? ''),
-          cluster: member?.cluster,
-        };
-      }),
-  );
-  const ways = { addresses: members.map(({ url }) => url), tunnels: members };
-  const [name] =
-    [...logins].find(
-      ([each, cluster]) => cluster === members[0]?.cluster && each === (options.name ?? each),
-    ) ?? [];
-  if (name !== undefined) {
-    const before = readLogin(name, context.environment);
-    const others = before.tunnels.filter(({ url }) => !ways.addresses.includes(url));
-    const all = {
-      addresses: [...before.addresses, ...ways.addresses],
-      tunnels: [...members, ...others],
-    };
-    try {
-      return await readdressLogin(context, all, { ...options, name });
-    } catch (error) {
-      // The certificate has expired or was revoked, so a new one replaces it.
-      if (!(error instanceof CommandFailedError || error instanceof ApiError)) throw error;
-    }
-  }
-  const user = userName(context.environment)
-    .replace(/[^\w.@-]/g, '-')
-    .replace(/^[\W_]+/, '');
-  await withToken(first.host, ['admin', user.slice(0, 31) || 'admin'], (token) =>
-    logIn(context, { ...ways, token }, { ...options, name: name ?? options.name }),
-  );
 }

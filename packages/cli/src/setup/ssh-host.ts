@@ -1,13 +1,15 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { escapeControls } from '@muster/core';
+import { escapeControls, realTimer, withTimeout } from '@muster/core';
 import { CommandFailedError } from '../args/errors.ts';
 import { shellQuote, sshHostArguments } from '../connection/ssh-arguments.ts';
 import type { SshDestination, SshOptions } from '../connection/ssh-arguments.ts';
 import { explainEnd, killSsh, noProgram } from '../connection/ssh-stream.ts';
 import type { SshProcess } from '../connection/ssh-stream.ts';
+import { changeHost, inspectHost } from './host-scripts.ts';
+import type { ChangeStep, HostScript, InspectStep } from './host-scripts.ts';
 
-/** A script has failed on a host. The message ends with its last lines of output. */
+/** A step has failed on a host. The message ends with its last lines of output. */
 export class HostError extends CommandFailedError {
   /** ssh's exit status, which is 255 if it has no connection. */
   readonly status: number | null;
@@ -19,23 +21,26 @@ export class HostError extends CommandFailedError {
 }
 
 interface RunOptions {
-  /** These become `$1` and so on. They are visible in the process list, unlike `input`. */
+  /** The arguments are visible in the process list, unlike `input`. */
   readonly args?: readonly string[];
   readonly input?: string | Buffer;
   /** Gets each line of output as it arrives. */
   readonly onLine?: (line: string) => void;
 }
 
-/** Runs bash scripts as root on one host. They throw `HostError` unless they end with status 0. */
+/** Runs steps as root on one host. They throw `HostError` unless they succeed in time. */
 export interface Host {
   readonly destination: SshDestination;
-  /** Returns the script's standard output. */
-  read(script: string, options?: RunOptions): Promise<string>;
-  /** Runs a script to its end even if the connection breaks, and only one at a time. */
-  change(script: string, options?: RunOptions): Promise<void>;
+  /** Returns the step's standard output. */
+  read(step: InspectStep, options?: RunOptions): Promise<string>;
+  /** Runs a step to its end even if the connection breaks, and only one at a time. */
+  change(step: ChangeStep, options?: RunOptions): Promise<void>;
+  /** Returns the name or address to which ssh connects, since the destination may be an alias. */
+  networkName(): Promise<string>;
 }
 
-export const setupLock = '/run/muster-setup.lock';
+/** This leaves time for ssh's questions, for which sshd itself allows two minutes. */
+const loginMinutes = 3;
 /** This line separates a script's output from whatever a login prints. */
 const marker = 'muster-setup-begins\n';
 
@@ -43,12 +48,24 @@ const marker = 'muster-setup-begins\n';
 export class SshHost implements Host {
   readonly destination: SshDestination;
   readonly #arguments: readonly string[];
+  readonly #clock: typeof realTimer;
   #master: SshProcess | undefined;
 
   /** @param controlPath - a socket through which all scripts share one login; null on Windows */
-  constructor(destination: SshDestination, options: SshOptions, controlPath: string | null) {
+  constructor(
+    destination: SshDestination,
+    options: SshOptions,
+    controlPath: string | null,
+    clock = realTimer,
+  ) {
     this.destination = destination;
-    const settings = ['ClearAllForwardings=yes', 'ServerAliveInterval=15', 'ControlPersist=no'];
+    this.#clock = clock;
+    const settings = [
+      'ClearAllForwardings=yes',
+      'ServerAliveInterval=15',
+      'ControlPersist=no',
+      'RemoteCommand=none',
+    ];
     this.#arguments = [
       '-T',
       ...sshHostArguments(destination, { sshTimeout: 15, ...options }),
@@ -59,33 +76,69 @@ export class SshHost implements Host {
 
   /** Logs in, which may ask the user. The login ends with this program, since its input does. */
   async connect(): Promise<void> {
-    const master = (this.#master = this.#ssh('auto', 'echo muster-setup-begins; exec cat'));
-    await new Promise<void>((resolve, reject) => {
-      const onLine = (line: string): void => void (`${line}\n` === marker && resolve());
-      this.#collect(master, onLine).then(() => resolve(), reject);
+    const master = (this.#master = this.#ssh('auto', 'echo; echo muster-setup-begins; exec cat'));
+    const loggedIn = new Promise<string>((resolve, reject) => {
+      const onLine = (line: string): void => void (`${line}\n` === marker && resolve(line));
+      this.#collect(master, onLine).then(resolve, reject);
     });
+    if ((await this.#limit(master, loggedIn, loginMinutes)) !== null) return;
+    throw new HostError(
+      `${this.destination.shown}: the login has run no command within ${loginMinutes} minutes: check that the startup files of its shell wait for no input`,
+      255,
+    );
   }
 
   close(): void {
     if (this.#master !== undefined) killSsh(this.#master);
   }
 
-  async read(script: string, { args = [], input = '', onLine }: RunOptions = {}): Promise<string> {
-    const text = `printf '\\n${marker}'; set -e -- ${args.map(shellQuote).join(' ')}; ${script}`;
+  read(step: InspectStep, options?: RunOptions): Promise<string> {
+    return this.#run(inspectHost, step, options);
+  }
+
+  async change(step: ChangeStep, options?: RunOptions): Promise<void> {
+    await this.#run(changeHost, step, options);
+  }
+
+  async networkName(): Promise<string> {
+    const { host } = this.destination;
+    const child = spawn('ssh', ['-G', ...this.#arguments, '--', host], { stdio: 'pipe' });
+    const settings = await this.#limit(
+      child,
+      this.#collect(child, () => {}),
+      1,
+    ).catch(() => null);
+    return /^hostname (\S+)/m.exec(settings ?? '')?.[1] ?? host;
+  }
+
+  async #run<Step extends string>(
+    script: HostScript<Step>,
+    step: Step,
+    { args = [], input = '', onLine }: RunOptions = {},
+  ): Promise<string> {
+    const words = [step, ...args].map(shellQuote).join(' ');
+    const text = `printf '\\n${marker}'; set -- ${words}\n${script.text}`;
     // Base64 passes any login shell unchanged. sudo drops SSH_CONNECTION, so that becomes $0.
     const encoded = Buffer.from(text).toString('base64');
     const start = `[ $(id -u) = 0 ] || set -- sudo -n; exec "$@" bash -c "$(echo ${encoded} | base64 -d)" "$SSH_CONNECTION"`;
     const child = this.#ssh('no', `sh -c '${start}'`);
     child.stdin.end(input);
-    const output = await this.#collect(child, (line) => `${line}\n` === marker || onLine?.(line));
+    const ended = this.#collect(child, (line) => `${line}\n` === marker || onLine?.(line));
+    const output = await this.#limit(child, ended, script.minutes[step]);
+    if (output === null)
+      throw new HostError(
+        `${this.destination.shown}: the step "${step}" has not ended within ${script.minutes[step]} minutes, and may still run: see "ps axf" there, and run setup again`,
+        null,
+      );
     if (output.includes(marker)) return output.slice(output.indexOf(marker) + marker.length);
     throw new HostError(`${this.destination.shown}: this login runs no commands`, 0);
   }
 
-  async change(script: string, options?: RunOptions): Promise<void> {
-    // tee goes on reading when ssh is gone, so the script gets no SIGPIPE.
-    const whole = `exec 9>${setupLock}; flock 9; set -o pipefail; (${script}\n) 9>&- 2>&1 | tee -p /dev/null`;
-    await this.read(whole, options);
+  /** Returns null after the time. Only ssh is ended then, as killing dpkg would damage the host. */
+  async #limit(child: SshProcess, work: Promise<string>, minutes: number): Promise<string | null> {
+    const result = await withTimeout(work, minutes * 60_000, this.#clock);
+    if (result === null) killSsh(child);
+    return result;
   }
 
   #ssh(master: 'auto' | 'no', command: string): SshProcess {

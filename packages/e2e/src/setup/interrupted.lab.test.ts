@@ -46,7 +46,7 @@ test('setup can be killed at each step, and ends in the same state', async () =>
   expect(await laptop.sh('musterctl cluster')).toContain('firewall=on');
   const holders = await laptop.sh('musterctl certificate list');
   expect(holders.match(/ (?:server|worker|admin) /g)?.join('')).toBe(' server  server  admin ');
-  expect(await lab.sh(1, 'ls /var/lib/muster /var/cache')).not.toContain('setup');
+  expect(await lab.sh(1, 'ls /var/lib/muster /usr/lib')).not.toMatch(/^setup-|muster-setup/m);
 });
 
 test('a page is served over HTTPS, after a deploy through the stored tunnel', async () => {
@@ -94,6 +94,7 @@ test('a newer package upgrades the members in turn, and a new host joins', async
     `musterctl setup --yes --package ${laptop.directory}/newer.deb m3 m2 m1`,
   );
   expect(said).toMatch(/m2: installing[^]*m1: sending[^]*m3: joining as a server/);
+  expect(said).toMatch(/m3: installing .*nodejs[^]*m3: joining/);
   expect(await pids()).toEqual(before);
   expect(await lab.sh(1, 'dpkg-query -W muster; ls /usr/lib/muster')).toMatch(
     /\+1\netcd\netcdutl\nmuster$/,

@@ -13,12 +13,18 @@ const test = sequenceIn(lab);
 const laptop = new Laptop(lab);
 const setup = 'musterctl setup root@m1 m2 root@m3 --install nodejs';
 const onAll = (command: string) => Promise.all([1, 2, 3].map((each) => lab.sh(each, command)));
+const enableUfw = (machine: number) =>
+  lab.sh(
+    machine,
+    `set -e; DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install ufw
+    ufw allow 22,22222/tcp; ufw --force enable`,
+  );
 
 afterAll(() => lab.down());
 afterAll(() => laptop.remove());
 
 test('hosts that are unreachable or have the same ID are named before anything changes', async () => {
-  await laptop.boot(3, 'bare-trixie', 'nodejs');
+  await laptop.boot(3, 'bare-trixie', 'nodejs ufw hello');
   expect(await laptop.try('musterctl setup --yes m1 m3:23')).toMatchObject({
     status: 3,
     stderr: expect.stringMatching(/nothing was changed\n {2}m3:23: .*refused/),
@@ -31,26 +37,69 @@ test('hosts that are unreachable or have the same ID are named before anything c
     status: 2,
     stdout: expect.stringMatching(/m2 +Debian 13.* server +install muster .*nodejs; join/),
   });
-  expect(await onAll('find /var/lib /var/cache /usr/bin -name "muster*"')).toEqual(['', '', '']);
+  expect(await onAll('find /var/lib /var/cache /usr/bin /usr/lib -name "muster*"')).toEqual([
+    '',
+    '',
+    '',
+  ]);
 });
 
-test('three commands lead to a page over HTTPS', async () => {
+test('a joining host whose ufw admits only ssh is refused, because --yes opens no port', async () => {
+  await enableUfw(3);
+  const { address } = await lab.machine(1);
+  expect(await laptop.try(`${setup} --yes`)).toMatchObject({
+    status: 1,
+    stdout: expect.stringContaining(`root@m3 needs these rules:\n  ufw allow from ${address}\n`),
+    stderr: expect.stringMatching(/--ufw\n.*nothing was changed\n {2}root@m1 cannot reach root@m3/),
+  });
+});
+
+test('three commands lead to a page over HTTPS, on hosts whose ufw admits only ssh', async () => {
+  await Promise.all([1, 2].map(enableUfw));
+  await lab.sh(1, 'mount --bind /var/cache /var/cache && mount -o remount,bind,noexec /var/cache');
+  await lab.sh(3, `echo 'printf Welcome' >/root/.bashrc`);
   // With a second address, which the others do not reach, setup has to choose.
   const network = `--net=/proc/${(await lab.machine(1)).pid}/ns/net`;
   await lab.net('nsenter', network, 'ip', 'address', 'add', '192.168.78.1/24', 'dev', 'eth0');
-  expect(await laptop.sh(`${setup} --yes`)).not.toMatch(/muster1_|through ssh/);
+  const said = await laptop.sh(
+    `while sleep 1; do echo y; done | TERM=dumb script -qec '${setup}' /dev/null`,
+  );
+  expect(said).toMatch(/Add these rules to ufw[^]*Make these changes[^]*The cluster is ready/);
+  expect(said).not.toMatch(/muster1_|warning/);
   await laptop.sh(`mkdir notes; cd notes; git init -q . || true; echo '{}' >package.json
     echo 'require("http").createServer((_, res) => res.end("Notes")).listen(process.env.PORT)' >index.js
     musterctl new node; musterctl apply --yes units`);
-  const { address } = await lab.machine(3);
-  const page = `musterctl routes --ca >ca.pem; curl -fsS --cacert ca.pem --connect-to ::${address}: https://notes.localhost/`;
-  await untilText(() => laptop.sh(page), 'Notes');
+  for (const { address } of (await lab.status()).machines) {
+    const page = `musterctl routes --ca >ca.pem; curl -fsS --cacert ca.pem --connect-to ::${address}: https://notes.localhost/`;
+    await untilText(() => laptop.sh(page), 'Notes');
+  }
   expect(await laptop.sh('musterctl servers')).toContain('3 servers vote');
   expect(await laptop.sh('musterctl token list -o json')).toBe('[]');
   await untilText(() => laptop.sh('musterctl status --exit-code && echo well'), /well$/);
 });
 
+test('musterctl ssh logs in as setup did', async () => {
+  const whoami = async (machine: number) =>
+    laptop.sh(`musterctl ssh ${(await lab.machine(machine)).id} whoami`);
+  expect([await whoami(1), await whoami(2)]).toEqual(['root', 'kim']);
+});
+
+test('a later run reports a closed port and a missing package, and a second laptop gets its own name', async () => {
+  await lab.sh(3, 'ufw delete allow 443/tcp');
+  const said = await laptop.sh('XDG_CONFIG_HOME=~/second musterctl setup m1 m3');
+  expect(said.match(/^ {2}ufw .*/gm)).toEqual(['  ufw allow 443/tcp']);
+  expect(said).toContain('this computer cannot reach m3 on port 443 at');
+  expect(said).toMatch(/as nobody-2 [^]*visitors may not get through/);
+  expect(await laptop.sh('musterctl cluster')).toContain(' packages=nodejs ');
+  await laptop.sh('musterctl cluster set packages=nodejs,hello');
+  expect(await laptop.sh('musterctl setup --yes --ufw m1 m2 m3')).toMatch(
+    /m3: installing hello[^]*All hosts are set up/,
+  );
+  expect(await laptop.sh('musterctl token create reader kim')).toContain('add: --tunnel m');
+});
+
 test("an outsider reaches only ssh, the proxy and muster, also if a unit declares ssh's port", async () => {
+  await onAll('ufw disable');
   await laptop.sh(`printf '[Service]\\nExecStart=/bin/sleep infinity\\n[X-Fleet]\\nGlobal=yes\\nPorts=22 22222\\n' >git.service
     musterctl start git.service`);
   const listening: number[] = [];
@@ -70,7 +119,9 @@ test('running it again leaves the settings and processes alone', async () => {
     musterctl apply --yes --project proxy proxy`);
   const state = 'systemctl show -P MainPID musterd muster-etcd proxy; nft list tables';
   const before = await onAll(state);
-  expect(await laptop.sh(setup)).toMatch(/m2 .* server +none/);
+  const said = await laptop.sh(setup);
+  expect(said).toMatch(/m2 .* server +none/);
+  expect(said).not.toContain('through ssh');
   expect(await onAll(state)).toEqual(before);
   expect(before.join()).not.toContain('muster-firewall');
   expect(await laptop.sh('musterctl cat proxy')).toContain('CheckRestartSec=41s');

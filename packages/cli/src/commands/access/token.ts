@@ -7,12 +7,14 @@ import { apiPort, idOfToken, describeRole } from '@muster/trust';
 import { UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
+import type { EndpointOptions } from '../../connection/endpoint-option.ts';
+import { chosenLogin } from '../../connection/logins.ts';
 import { shellQuote } from '../../connection/ssh-arguments.ts';
 import { textFormatOption } from '../../output/print-data.ts';
 import { formatTable } from '../../output/table.ts';
 import { formatLocalDateTime } from '../../output/time-text.ts';
 
-interface CreateOptions {
+interface CreateOptions extends EndpointOptions {
   readonly project?: string;
   /** The lifetime of the token, in seconds. */
   readonly valid?: number;
@@ -29,8 +31,8 @@ export function defineTokenVerb(token: Command, context: CommandContext): void {
     .option('--project <name>', 'the project of a deployer', parseProjectName)
     .option('--valid <time>', 'its lifetime, such as 30min or 7d (default: 24h)', parseValid)
     .addOption(textFormatOption())
-    .action((role: AccessRole, name: string | undefined, options: CreateOptions) =>
-      create(context, options, { role, ...(name === undefined ? {} : { name }) }),
+    .action((role: AccessRole, name: string | undefined, _, command: Command) =>
+      create(context, command.optsWithGlobals(), { role, ...(name === undefined ? {} : { name }) }),
     );
   token
     .command('list')
@@ -54,7 +56,7 @@ export function defineTokenVerb(token: Command, context: CommandContext): void {
 }
 
 async function create(
-  { connect, printResult }: CommandContext,
+  { connect, environment, printResult }: CommandContext,
   { valid, project }: CreateOptions,
   wanted: { readonly role: AccessRole; readonly name?: string },
 ): Promise<void> {
@@ -82,9 +84,15 @@ async function create(
   const { token, expiresAt, servers = [] } = created;
   const hosts = servers.map((url) => new URL(url).host.replace(new RegExp(`:${apiPort}$`), ''));
   const [verb, who] = name === undefined ? ['join', `each new ${role}`] : ['login', name];
+  const [tunnel] = verb === 'login' ? (chosenLogin(options, environment)?.tunnels ?? []) : [];
   await printResult(created, () => [
     `Before ${formatLocalDateTime(expiresAt)}, let ${who} run:`,
     `  musterctl ${verb} ${shellQuote(hosts.join(','))} ${token}`,
+    ...(tunnel === undefined
+      ? []
+      : [
+          `Your own login goes through ssh, so ${who} may have to add: --tunnel ${shellQuote(tunnel.host.shown)}`,
+        ]),
   ]);
 }
 

@@ -6,9 +6,12 @@ import type { ApiClient } from '@muster/client';
 import type { MachineBody, UnitBody } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
+import type { EndpointOptions } from '../../connection/endpoint-option.ts';
 import { findMachine, machinesWithName, matchesMachine } from '../../connection/find-machine.ts';
+import { chosenLogin } from '../../connection/logins.ts';
 import { parsePort, sshCommandArguments } from '../../connection/ssh-arguments.ts';
 import type { SshOptions } from '../../connection/ssh-arguments.ts';
+import { savedSshDestination } from '../../connection/ssh-destinations.ts';
 import { shortId } from '../../output/machine-label.ts';
 
 interface Options {
@@ -34,10 +37,17 @@ export function defineSshVerb(verb: Command, context: CommandContext): void {
       const client = context.connect();
       const machine = await findTarget(client, sshTarget);
       context.close();
-      const { forwardAgent = false, tty = false, sshPort: port = null } = options;
+      const { forwardAgent = false, tty = false, sshPort } = options;
       const flags = [...(forwardAgent ? ['-A'] : []), ...(tty ? ['-t'] : [])];
-      const login = { host: addressOf(machine), port, flags, command: remote };
-      const args = sshCommandArguments(verb.optsWithGlobals<SshOptions>(), login);
+      const globals = verb.optsWithGlobals<SshOptions & EndpointOptions>();
+      const address = addressOf(machine);
+      const login = chosenLogin(globals, context.environment);
+      const saved = login && savedSshDestination(login.directory, { id: machine.id, address });
+      const { host, user, port } = saved ?? { host: address, user: null, port: null };
+      const args = sshCommandArguments(
+        { ...(user !== null && { sshUsername: user }), ...globals },
+        { host, port: sshPort ?? port, flags, command: remote },
+      );
       process.exitCode = await runSsh(args);
     });
 }

@@ -10,7 +10,7 @@ import type { CommandContext } from '../../connection/context.ts';
 import { parseSshDestination } from '../../connection/ssh-arguments.ts';
 import type { SshDestination } from '../../connection/ssh-arguments.ts';
 import { yesOption } from '../../output/confirm.ts';
-import { givenPackage, ownPackage } from '../../setup/package-source.ts';
+import { givenPackage, ownPackage } from '../../setup/installation-files.ts';
 import { setUpHosts } from '../../setup/set-up-hosts.ts';
 import type { SetupOptions } from '../../setup/set-up-hosts.ts';
 import { HostError, SshHost } from '../../setup/ssh-host.ts';
@@ -40,6 +40,7 @@ export function defineSetupVerb(verb: Command, context: CommandContext): void {
     .option('--address <ip>', "the first host's address in a new cluster")
     .option('--package <file>', "install this .deb of muster, not this musterctl's version")
     .option('--debian-etcd', "take Debian 13's older etcd if the mirrors lack the pinned one")
+    .option('--ufw', 'add the rules that hosts with ufw need, without asking')
     .addOption(yesOption())
     .action(async (destinations: SshDestination[]) => {
       for (const option of ['endpoint', 'tunnel', 'cluster']) {
@@ -52,6 +53,10 @@ export function defineSetupVerb(verb: Command, context: CommandContext): void {
       const scratch = mkdtempSync(join(tmpdir(), 'muster-'));
       const socket = (i: number) => (process.platform === 'win32' ? null : join(scratch, `${i}`));
       const hosts = destinations.map((each, i) => new SshHost(each, options, socket(i)));
+      if (process.platform === 'win32')
+        context.terminal.printError(
+          'On Windows, ssh logs in again for each step, so use a key in ssh-agent.',
+        );
       try {
         const own =
           options.package === undefined &&
@@ -77,7 +82,7 @@ async function connectAll(
     terminal.printError(`Connecting to ${host.destination.shown}`);
     try {
       await host.connect();
-      await host.read('true');
+      await host.read('check-root');
     } catch (error) {
       if (!(error instanceof HostError)) throw error;
       failures.push(error);

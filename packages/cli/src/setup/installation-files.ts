@@ -17,7 +17,7 @@ import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { Host } from './ssh-host.ts';
 
 /** Provides the files from which a host installs muster. */
-export interface PackageSource {
+export interface InstallationFiles {
   /** The version as dpkg has it. */
   readonly version: string;
   readonly architectures: readonly string[];
@@ -26,15 +26,14 @@ export interface PackageSource {
 }
 
 /** The first host reads the package's fields, because this computer may have no dpkg. */
-export async function givenPackage(path: string, reader: Host): Promise<PackageSource> {
+export async function givenPackage(path: string, reader: Host): Promise<InstallationFiles> {
   let deb: Buffer;
   try {
     deb = readFileSync(path);
   } catch (cause) {
     throw new UsageError(`cannot read ${path}: ${describeFsError(cause).text}`, { cause });
   }
-  const script = '(dpkg-deb --ctrl-tarfile - | tar -xO ./control) 2>/dev/null || true';
-  const control = await reader.read(script, { input: deb.subarray(0, 1 << 20) });
+  const control = await reader.read('package-fields', { input: deb.subarray(0, 1 << 20) });
   const field = (name: string): string =>
     new RegExp(`^${name}: (\\S+)`, 'm').exec(control)?.[1] ?? '';
   if (field('Package') !== 'muster')
@@ -51,7 +50,7 @@ export async function givenPackage(path: string, reader: Host): Promise<PackageS
  * Takes the files of the checkout or npm package that this musterctl runs from.
  * @param scratch - a directory for downloads
  */
-export function ownPackage(scratch: string, say: (line: string) => void): PackageSource {
+export function ownPackage(scratch: string, say: (line: string) => void): InstallationFiles {
   const root = dirname(dirname(realpathSync(process.argv[1] ?? '')));
   if (!existsSync(join(root, 'packaging/assemble.sh'))) {
     throw new UsageError(
@@ -83,7 +82,12 @@ export function downloadFromNpm(spec: string, integrity: string, scratch: string
   const cwd = mkdtempSync(join(scratch, 'npm-'));
   const args = ['pack', '--prefer-offline', '--ignore-scripts', '--loglevel=error', spec];
   const shell = process.platform === 'win32';
-  const { status, stderr, error } = spawnSync('npm', args, { cwd, shell, encoding: 'utf8' });
+  const { status, stderr, error } = spawnSync('npm', args, {
+    cwd,
+    shell,
+    encoding: 'utf8',
+    timeout: 30 * 60_000,
+  });
   const [file] = readdirSync(cwd);
   if (status !== 0 || file === undefined) {
     const why = error?.message ?? stderr.trim();

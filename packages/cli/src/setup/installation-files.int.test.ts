@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { downloadFromNpm } from './package-source.ts';
+import { downloadFromNpm } from './installation-files.ts';
 
 test('a download with another checksum is refused', () => {
   const scratch = mkdtempSync(join(tmpdir(), 'muster-npm-'));

@@ -1,0 +1,221 @@
+# shellcheck shell=bash
+# The steps of `musterctl setup` that change a host. Arguments: STEP [ARGUMENT...]
+set -eo pipefail
+
+readonly lock_file=/run/muster-setup.lock
+# Holds `init ADDRESS`, `server` or `worker` while that step is unfinished. `leave` removes it.
+readonly pending_file=/var/lib/muster/setup-step
+# Exists from the start of an upgrade until the cluster has seen the new musterd.
+readonly upgrade_file=/var/lib/muster/setup-upgrade
+# Node.js runs from here, and /var/cache or /tmp may be mounted with noexec.
+readonly work_directory=/usr/lib/muster-setup
+
+absent_web_servers=()
+
+# Each argument has the words of one call of ufw.
+add_ufw_rules() {
+  local rule words
+  for rule in "$@"; do
+    read -ra words <<<"$rule"
+    ufw "${words[@]}"
+  done
+}
+
+prepare_upload() {
+  # muster 0.4.0 used the second directory.
+  rm -rf "$work_directory" /var/cache/muster-setup
+  install -d -m 0755 "$work_directory"
+}
+
+upload() {
+  local name=$1
+  umask 022
+  cat >"$work_directory/$name"
+}
+
+note_absent_web_servers() {
+  local name
+  for name in apache2 caddy haproxy lighttpd nginx; do
+    systemctl cat "$name.service" &>/dev/null || absent_web_servers+=("$name")
+  done
+}
+
+# Debian starts a web server that it installs, which would take the ports of muster's proxy.
+clean_up_installation() {
+  local name
+  for name in "${absent_web_servers[@]}"; do
+    systemctl disable --now "$name.service" &>/dev/null || true
+  done
+  rm -rf "$work_directory"
+}
+
+finish_interrupted_dpkg() {
+  if [[ -n $(ls -A /var/lib/dpkg/updates) ]]; then
+    dpkg --configure --force-confold -a || true
+  fi
+}
+
+# On a new server, cloud-init may still hold the lock of the package lists.
+update_package_lists() {
+  for _ in {1..12}; do
+    if apt-get -qq update; then
+      return
+    fi
+    sleep 5
+  done
+}
+
+# apt waits for the lock of dpkg, but not for that of its archives, which a download holds.
+# Its exit status is the same for all errors, so only the lock's path in the message tells.
+apt_install() {
+  local deadline=$((SECONDS + 600)) errors
+  local options=(
+    --yes
+    --no-remove
+    -o DPkg::Lock::Timeout=600
+    -o APT::Cmd::Pattern-Only=true
+    -o Dpkg::Options::=--force-confold
+  )
+  until errors=$(apt-get "${options[@]}" install "$@" 2>&1 >&3 3>&-); do
+    if [[ $errors != */archives/lock* ]] || ((SECONDS > deadline)); then
+      echo "$errors" >&2
+      return 1
+    fi
+    echo 'waiting for another download of apt'
+    sleep 5
+  done 3>&1
+}
+
+assemble_package() {
+  local version=$1 mirror=$2 fallback=$3
+  local source=$work_directory/source
+  mkdir "$source"
+  tar -xzmf "$source.tgz" -C "$source" --no-same-owner
+  bash "$source/packaging/assemble.sh" "$work_directory" "${version/'~'/-}" "$mirror" "$fallback"
+}
+
+# With an empty version, this installs only the Debian packages.
+install_packages() {
+  local version=$1 mirror=$2 fallback=$3
+  local packages=("${@:4}")
+  export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
+  note_absent_web_servers
+  trap clean_up_installation EXIT
+  finish_interrupted_dpkg
+  update_package_lists
+  apt_install -qq --simulate -- "${packages[@]}" >/dev/null
+  if [[ -n $version ]]; then
+    if [[ -e $work_directory/source.tgz ]]; then
+      assemble_package "$version" "$mirror" "$fallback"
+    fi
+    packages+=("$work_directory/muster.deb")
+  fi
+  apt_install -q -- "${packages[@]}"
+}
+
+own_row_in_cluster() {
+  musterctl --timeout 5 list-machines --full --no-legend --fields=machine,version 2>&1 |
+    grep "^$(cat /etc/machine-id)"
+}
+
+wait_for_new_musterd() {
+  local version
+  version=$(musterd --version)
+  for _ in {1..120}; do
+    if [[ $(own_row_in_cluster) == *[[:space:]]"${version##* }" ]]; then
+      return
+    fi
+    sleep 1
+  done
+  echo 'the new musterd has not come back, so no other host is upgraded: see journalctl -u musterd'
+  return 1
+}
+
+upgrade() {
+  if systemctl --quiet is-active musterd.service; then
+    touch "$upgrade_file"
+  fi
+  install_packages "$@"
+  if [[ -e $upgrade_file ]]; then
+    wait_for_new_musterd
+    rm "$upgrade_file"
+  fi
+}
+
+note_pending() {
+  install -d -m 0700 /var/lib/muster
+  echo "$1" >"$pending_file"
+  sync "$pending_file"
+}
+
+# Nobody needs the tokens that `init` prints. The step stays pending until `deploy_proxy`.
+init_cluster() {
+  local address=$1 output tokens token
+  note_pending "init $address"
+  if ! output=$(musterctl init --address "$address" -o json 2>&1); then
+    echo "$output"
+    return 1
+  fi
+  mapfile -t tokens < <(grep -o 'muster1_[0-9a-f_]*' <<<"$output" | sort -u)
+  for token in "${tokens[@]}"; do
+    musterctl token revoke "$token" >/dev/null
+  done
+}
+
+# The token is on standard input.
+join_cluster() {
+  local role=$1 address=$2
+  note_pending "$role"
+  musterctl join --wait 2m "$address" -
+  rm "$pending_file"
+}
+
+turn_on_firewall() {
+  if ! musterctl cluster set firewall=on --yes; then
+    echo 'To go on without it, run "musterctl cluster set firewall=off" there.'
+    return 1
+  fi
+}
+
+# This is the last step of a new cluster. A proxy that exists keeps its settings, but has to run.
+deploy_proxy() {
+  local units
+  cd /
+  units=$(musterctl list-unit-files --no-legend --fields=unit)
+  if grep -qx 'proxy.service *' <<<"$units"; then
+    musterctl --timeout 120 start proxy.service
+  else
+    musterctl apply --yes --project proxy /usr/share/muster/examples/proxy
+  fi
+  rm "$pending_file"
+}
+
+run_step() {
+  local step=$1
+  shift
+  case $step in
+    add-ufw-rules) add_ufw_rules "$@" ;;
+    prepare-upload) prepare_upload ;;
+    upload) upload "$@" ;;
+    install) install_packages "$@" ;;
+    upgrade) upgrade "$@" ;;
+    init) init_cluster "$@" ;;
+    join) join_cluster "$@" ;;
+    turn-on-firewall) turn_on_firewall ;;
+    deploy-proxy) deploy_proxy ;;
+    *)
+      echo "unknown step: $step" >&2
+      return 2
+      ;;
+  esac
+}
+
+# The second cat goes on reading when ssh is gone, so that the step gets no SIGPIPE.
+forward_output() {
+  cat || true
+  cat >/dev/null
+}
+
+exec 9>"$lock_file"
+flock 9
+(run_step "$@") 9>&- 2>&1 | forward_output

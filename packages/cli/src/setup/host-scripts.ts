@@ -1,0 +1,41 @@
+import changeScript from './change-host.sh';
+import inspectScript from './inspect-host.sh';
+
+/** The steps of inspect-host.sh, with the minutes that each may take. */
+const inspectMinutes = {
+  'check-root': 2,
+  'wait-for-lock': 60,
+  probe: 2,
+  'package-fields': 5,
+  'source-addresses': 2,
+  'announce-id': 2,
+  reach: 2,
+  musterctl: 5,
+};
+
+/** The steps of change-host.sh, with the minutes that each may take. */
+const changeMinutes = {
+  'add-ufw-rules': 10,
+  'prepare-upload': 5,
+  upload: 60,
+  install: 60,
+  upgrade: 60,
+  init: 10,
+  join: 30,
+  'turn-on-firewall': 5,
+  'deploy-proxy': 15,
+};
+
+export type InspectStep = keyof typeof inspectMinutes;
+export type ChangeStep = keyof typeof changeMinutes;
+
+export interface HostScript<Step extends string> {
+  readonly text: string;
+  readonly minutes: Readonly<Record<Step, number>>;
+}
+
+export const inspectHost: HostScript<InspectStep> = {
+  text: inspectScript,
+  minutes: inspectMinutes,
+};
+export const changeHost: HostScript<ChangeStep> = { text: changeScript, minutes: changeMinutes };

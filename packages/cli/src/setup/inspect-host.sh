@@ -1,0 +1,180 @@
+# shellcheck shell=bash
+# The steps of `musterctl setup` that change no file on a host. Arguments: STEP [ARGUMENT...]
+# $0 has the value of SSH_CONNECTION, which sudo removes from the environment.
+set -e
+
+# change-host.sh explains these files.
+readonly lock_file=/run/muster-setup.lock
+readonly pending_file=/var/lib/muster/setup-step
+readonly upgrade_file=/var/lib/muster/setup-upgrade
+
+# A step of an interrupted run may still be at work.
+wait_for_lock() {
+  if [[ -e $lock_file ]] && ! flock -n "$lock_file" true; then
+    echo 'waiting for another setup'
+    flock "$lock_file" true
+  fi
+}
+
+# Prints NAME= and the output of a command on one line, with tabs in place of its newlines.
+field() {
+  local name=$1
+  shift
+  printf '%s=' "$name"
+  "$@" 2>/dev/null | tr '\n' '\t' || true
+  echo
+}
+
+package_state() {
+  dpkg-query -W -f '${db:Status-Status}' -- "$1" 2>/dev/null || echo not-installed
+}
+
+compare_muster() {
+  local wanted=$1 state installed
+  state=$(package_state muster)
+  installed=$(dpkg-query -W -f '${Version}' muster || true)
+  if [[ $state == not-installed || $state == config-files ]]; then
+    echo missing
+  elif [[ $state != installed ]] || dpkg --compare-versions "$installed" lt "$wanted"; then
+    echo older
+  elif dpkg --compare-versions "$installed" eq "$wanted"; then
+    echo same
+  else
+    echo newer
+  fi
+}
+
+missing_packages() {
+  local name
+  for name in "$@"; do
+    [[ $(package_state "$name") == installed ]] || echo "$name"
+  done
+}
+
+supported_architecture() {
+  if command -v apt-get >/dev/null && [[ -d /run/systemd/system ]]; then
+    dpkg --print-architecture
+  fi
+}
+
+# A minimal Debian has no ss. In these files, the state 0A means that a socket listens.
+listening_web_ports() {
+  local port
+  for port in 80 443; do
+    if grep -Eq ":$(printf %04X "$port") 0+:0000 0A " /proc/net/tcp /proc/net/tcp6; then
+      echo "$port"
+    fi
+  done
+}
+
+stopped_but_enabled_web_servers() {
+  local name
+  for name in apache2 caddy haproxy lighttpd nginx; do
+    if [[ $(systemctl is-enabled "$name") == enabled ]] && ! systemctl -q is-active "$name"; then
+      echo "$name"
+    fi
+  done
+}
+
+ufw_rules_if_enabled() {
+  if grep -Eiq '^ENABLED="?yes' /etc/ufw/ufw.conf; then
+    ufw show added
+  fi
+}
+
+probe() {
+  local version=$1
+  shift
+  field ssh echo "$0"
+  field id cat /etc/machine-id
+  field hostname uname -n
+  field system sed -n 's/^PRETTY_NAME=//p' /etc/os-release
+  field architecture supported_architecture
+  field addresses hostname -I
+  field muster compare_muster "$version"
+  field missing missing_packages "$@"
+  field musterd systemctl is-active musterd.service
+  field proxy systemctl is-active proxy.service
+  field webPorts listening_web_ports
+  field webServers stopped_but_enabled_web_servers
+  field ufw ufw_rules_if_enabled
+  field ufwIpv6 grep -Ei '^IPV6="?yes' /etc/default/ufw
+  field pending cat "$pending_file"
+  field upgrade ls "$upgrade_file"
+  field membership cat /var/lib/muster/membership.json
+  field ca cat /var/lib/muster/tls/api-ca.pem
+}
+
+# The input is only the beginning of a .deb, so dpkg-deb may fail after it has printed enough.
+package_fields() {
+  (dpkg-deb --ctrl-tarfile - | tar -xO ./control) 2>/dev/null || true
+}
+
+# Prints each address that has a route, and the own address from which connections to it come.
+# Connecting a UDP socket sends nothing.
+source_addresses() {
+  perl -MIO::Socket::IP -e '
+    for my $address (@ARGV) {
+      my $socket = IO::Socket::IP->new(PeerHost => $address, PeerPort => 9, Proto => "udp") or next;
+      print $address, " ", $socket->sockhost, "\n";
+    }' "$@"
+}
+
+# Nothing listens before `init`, so this tells callers the machine ID for some seconds.
+announce_id() {
+  perl -MIO::Socket::IP -e '
+    my ($port, $id) = @ARGV;
+    my %options = (LocalPort => $port, Listen => 64, ReuseAddr => 1, V6Only => 0);
+    $| = 1;
+    $SIG{PIPE} = "IGNORE";
+    $SIG{ALRM} = sub { exit };
+    alarm 8;
+    my $server = IO::Socket::IP->new(%options, LocalHost => "::")
+      || IO::Socket::IP->new(%options, LocalHost => "0.0.0.0")
+      || die "cannot listen on port $port: $!\n";
+    print "listening\n";
+    while (my $client = $server->accept) {
+      print $client "$id\n";
+      close $client;
+    }' "$@"
+}
+
+# Without an ID to expect, a refused connection counts too, because nothing may listen there yet.
+print_if_reachable() {
+  local id=$1 target=$2 answer
+  # shellcheck disable=SC2016 # The inner bash expands these.
+  local connect='exec 3<>"/dev/tcp/$0" && head -c "$1" <&3'
+  if answer=$(LC_ALL=C timeout 5 bash -c "$connect" "$target" "${#id}" 2>&1); then
+    [[ $answer == "$id" ]] || return 0
+  else
+    [[ -z $id && $answer == *refused* ]] || return 0
+  fi
+  echo "$target"
+}
+
+# Each target is ADDRESS/PORT.
+reach() {
+  local id=$1 target
+  shift
+  for target in "$@"; do
+    print_if_reachable "$id" "$target" &
+  done
+  wait
+}
+
+step=$1
+shift
+case $step in
+  check-root) ;;
+  wait-for-lock) wait_for_lock ;;
+  probe) probe "$@" ;;
+  package-fields) package_fields ;;
+  source-addresses) source_addresses "$@" ;;
+  announce-id) announce_id "$@" ;;
+  reach) reach "$@" ;;
+  musterctl) musterctl "$@" -o json ;;
+  *)
+    echo "unknown step: $step" >&2
+    exit 2
+    ;;
+esac

@@ -1,0 +1,96 @@
+import { ApiError, urlOfAddress } from '@muster/client';
+import type { IdentityBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { userName } from '../connection/create-context.ts';
+import { logIn, readdressLogin } from '../connection/log-in.ts';
+import type { LoginOptions } from '../connection/log-in.ts';
+import { loginDirectory, readLogin, selectedCluster } from '../connection/logins.ts';
+import { saveSshDestinations } from '../connection/ssh-destinations.ts';
+import { askServer, withToken } from './host-steps.ts';
+import type { InstallationFiles } from './installation-files.ts';
+import type { Network } from './network.ts';
+import { intactMembershipOf } from './plan.ts';
+import type { ClusterFacts, SetupWishes } from './plan.ts';
+import { probeHost } from './probe.ts';
+
+interface LoginSetup extends Pick<Network, 'hosts' | 'first'> {
+  readonly context: CommandContext;
+  readonly options: LoginOptions;
+  readonly source: InstallationFiles;
+  readonly logins: SetupWishes['logins'];
+}
+
+/** A login that this computer has for the cluster keeps its name and role. */
+export async function saveLogin({
+  context,
+  options,
+  source,
+  hosts,
+  first,
+  logins,
+}: LoginSetup): Promise<void> {
+  const members = await Promise.all(
+    hosts
+      .filter(({ role }) => role === 'server')
+      .map(async ({ host }) => {
+        const member = intactMembershipOf(await probeHost(host, { ...source, packages: [] }));
+        return {
+          host: host.destination,
+          url: urlOfAddress(member?.address ?? ''),
+          cluster: member?.cluster,
+        };
+      }),
+  );
+  const ways = { addresses: members.map(({ url }) => url), tunnels: members };
+  const [name] =
+    [...logins].find(
+      ([each, cluster]) => cluster === members[0]?.cluster && each === (options.name ?? each),
+    ) ?? [];
+  if (name !== undefined) {
+    const before = readLogin(name, context.environment);
+    const others = before.tunnels.filter(({ url }) => !ways.addresses.includes(url));
+    const all = {
+      addresses: [...before.addresses, ...ways.addresses],
+      tunnels: [...members, ...others],
+    };
+    try {
+      return await readdressLogin(context, all, { ...options, name });
+    } catch (error) {
+      // The certificate has expired or was revoked, so a new one replaces it.
+      if (!(error instanceof CommandFailedError || error instanceof ApiError)) throw error;
+    }
+  }
+  const holders = await askServer<IdentityBody[]>(first.host, 'certificate', 'list');
+  const user = unusedLoginName(userName(context.environment), holders);
+  await withToken(first.host, ['admin', user], (token) =>
+    logIn(context, { ...ways, token }, { ...options, name: name ?? options.name }),
+  );
+}
+
+/** Certificates are revoked by name, so each computer needs a name of its own. */
+function unusedLoginName(user: string, holders: readonly IdentityBody[]): string {
+  const base = user.replace(/[^\w.@-]/g, '-').replace(/^[\W_]+/, '') || 'admin';
+  const taken = new Set(holders.filter(({ state }) => state === 'valid').map(({ name }) => name));
+  let name = base.slice(0, 31);
+  for (let number = 2; taken.has(name); number++) name = `${base.slice(0, 26)}-${number}`;
+  return name;
+}
+
+/** Stores for `musterctl ssh` how the hosts were reached, in the login that `saveLogin` selected. */
+export function saveDestinations(
+  { context: { environment }, options: { sshUsername }, hosts }: LoginSetup,
+  present: ClusterFacts['present'],
+): void {
+  const login = selectedCluster(environment);
+  if (login === null) return;
+  const destinations = hosts.map(({ id, shown, host }) => ({
+    id,
+    address: present.find((machine) => machine.id === id)?.address ?? '-',
+    destination:
+      host.destination.user === null && sshUsername !== undefined
+        ? `${sshUsername}@${shown}`
+        : shown,
+  }));
+  saveSshDestinations(loginDirectory(login, environment), destinations);
+}

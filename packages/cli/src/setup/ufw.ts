@@ -1,0 +1,31 @@
+import { isIPv6 } from 'node:net';
+import { ufwCommands } from '@muster/core';
+import { proxyPortsOf } from './plan.ts';
+import type { HostPlan } from './plan.ts';
+
+export interface MachineAddress {
+  readonly id: string;
+  readonly address: string;
+}
+
+/**
+ * Returns the commands that the ufw of a host still lacks. The other machines are admitted on all
+ * ports, because units may declare any.
+ */
+export function missingUfwCommands(host: HostPlan, machines: readonly MachineAddress[]): string[] {
+  const { ufw } = host;
+  if (ufw === null) return [];
+  const others = machines
+    .filter(({ id, address }) => id !== host.id && !host.addresses.includes(address))
+    .map(({ address }) => address)
+    .filter((address) => ufw.hasIpv6 || !isIPv6(address));
+  const needed = new Set([
+    ...others.map((address) => `ufw allow from ${address}`),
+    ...ufwCommands({
+      proxyPorts: proxyPortsOf(host),
+      hasContainers: true,
+      containerClients: others,
+    }),
+  ]);
+  return [...needed].filter((command) => !ufw.commands.includes(command));
+}

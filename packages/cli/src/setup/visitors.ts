@@ -1,0 +1,36 @@
+import { once } from 'node:events';
+import { connect, isIPv4 } from 'node:net';
+import { isPublicAddress } from '@muster/core';
+import type { PlannedHost } from './network.ts';
+import { proxyPortsOf } from './plan.ts';
+
+/** Tries the ports of the proxy from this computer, and returns a warning for each closed host. */
+export async function visitorWarnings(hosts: readonly PlannedHost[]): Promise<string[]> {
+  const founds = hosts.some(({ step }) => step === 'init');
+  if (!founds && hosts.every(({ proxyPorts }) => proxyPorts.length === 0)) return [];
+  const warnings = hosts.map(async (plan) => {
+    const address = await addressForVisitors(plan);
+    const ports = proxyPortsOf(plan);
+    // On a host that has just joined a running cluster, the proxy may start later or never.
+    const acceptsRefusal = !founds && plan.step === 'join';
+    const open = await Promise.all(ports.map((port) => isOpen(address, port, acceptsRefusal)));
+    const closed = ports.filter((_, i) => !open[i]);
+    if (closed.length === 0) return [];
+    const own = plan.ufw === null ? 'the firewall of the host' : 'ufw';
+    return `this computer cannot reach ${plan.shown} on port ${closed.join(' and ')} at ${address}: check ${own} and the firewall of your provider`;
+  });
+  return (await Promise.all(warnings)).flat();
+}
+
+/** A host behind NAT does not know its public address, but ssh probably uses it. */
+async function addressForVisitors({ addresses, host }: PlannedHost): Promise<string> {
+  return addresses.find((each) => isIPv4(each) && isPublicAddress(each)) ?? host.networkName();
+}
+
+async function isOpen(host: string, port: number, acceptsRefusal: boolean): Promise<boolean> {
+  const socket = connect({ host, port, signal: AbortSignal.timeout(5000) });
+  return once(socket, 'connect')
+    .then(() => true)
+    .catch((error: NodeJS.ErrnoException) => acceptsRefusal && error.code === 'ECONNREFUSED')
+    .finally(() => socket.destroy());
+}
