@@ -49,6 +49,7 @@ export class SshHost implements Host {
   readonly destination: SshDestination;
   readonly #arguments: readonly string[];
   readonly #clock: typeof realTimer;
+  readonly #program: string;
   #master: SshProcess | undefined;
 
   /** @param controlPath - a socket through which all scripts share one login; null on Windows */
@@ -56,10 +57,11 @@ export class SshHost implements Host {
     destination: SshDestination,
     options: SshOptions,
     controlPath: string | null,
-    clock = realTimer,
+    { clock = realTimer, program = 'ssh' } = {},
   ) {
     this.destination = destination;
     this.#clock = clock;
+    this.#program = program;
     const settings = [
       'ClearAllForwardings=yes',
       'ServerAliveInterval=15',
@@ -102,7 +104,7 @@ export class SshHost implements Host {
 
   async networkName(): Promise<string> {
     const { host } = this.destination;
-    const child = spawn('ssh', ['-G', ...this.#arguments, '--', host], { stdio: 'pipe' });
+    const child = spawn(this.#program, ['-G', ...this.#arguments, '--', host], { stdio: 'pipe' });
     const settings = await this.#limit(
       child,
       this.#collect(child, () => {}),
@@ -143,7 +145,7 @@ export class SshHost implements Host {
 
   #ssh(master: 'auto' | 'no', command: string): SshProcess {
     const own = ['-o', `ControlMaster=${master}`, '--', this.destination.host, command];
-    const child = spawn('ssh', [...this.#arguments, ...own], { stdio: 'pipe' });
+    const child = spawn(this.#program, [...this.#arguments, ...own], { stdio: 'pipe' });
     // The exit status tells why a write has failed.
     child.stdin.on('error', () => {});
     return child;

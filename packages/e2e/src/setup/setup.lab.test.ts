@@ -58,6 +58,7 @@ test('three commands lead to a page over HTTPS, on hosts whose ufw admits only s
   await Promise.all([1, 2].map(enableUfw));
   await lab.sh(1, 'mount --bind /var/cache /var/cache && mount -o remount,bind,noexec /var/cache');
   await lab.sh(3, `echo 'printf Welcome' >/root/.bashrc`);
+  await laptop.sh(`printf 'Host m3\\nRemoteCommand tmux\\n' >>config`);
   // With a second address, which the others do not reach, setup has to choose.
   const network = `--net=/proc/${(await lab.machine(1)).pid}/ns/net`;
   await lab.net('nsenter', network, 'ip', 'address', 'add', '192.168.78.1/24', 'dev', 'eth0');
@@ -92,6 +93,14 @@ test('a later run reports a closed port and a missing package, and a second lapt
   expect(said).toMatch(/as nobody-2 [^]*visitors may not get through/);
   expect(await laptop.sh('musterctl cluster')).toContain(' packages=nodejs ');
   await laptop.sh('musterctl cluster set packages=nodejs,hello');
+  // This holds the lock of apt's archives, as a download does, until setup pauses to try again.
+  await lab.sh(
+    3,
+    `systemd-run -u download -p Type=notify -p NotifyAccess=all python3 -c 'import fcntl, os
+lock = open("/var/cache/apt/archives/lock", "w")
+fcntl.lockf(lock, fcntl.LOCK_EX)
+os.system("systemd-notify --ready; until pgrep -fx sleep.5; do sleep 1; done")'`,
+  );
   expect(await laptop.sh('musterctl setup --yes --ufw m1 m2 m3')).toMatch(
     /m3: installing hello[^]*All hosts are set up/,
   );

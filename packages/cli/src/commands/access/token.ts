@@ -57,7 +57,7 @@ export function defineTokenVerb(token: Command, context: CommandContext): void {
 
 async function create(
   { connect, environment, printResult }: CommandContext,
-  { valid, project }: CreateOptions,
+  { valid, project, ...options }: CreateOptions,
   wanted: { readonly role: AccessRole; readonly name?: string },
 ): Promise<void> {
   const { role, name } = wanted;

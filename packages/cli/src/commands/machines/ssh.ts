@@ -44,6 +44,8 @@ export function defineSshVerb(verb: Command, context: CommandContext): void {
       const login = chosenLogin(globals, context.environment);
       const saved = login && savedSshDestination(login.directory, { id: machine.id, address });
       const { host, user, port } = saved ?? { host: address, user: null, port: null };
+      // ssh refuses a command if the user's configuration has one for that host.
+      if (saved !== null && remote.length > 0) flags.push('-o', 'RemoteCommand=none');
       const args = sshCommandArguments(
         { ...(user !== null && { sshUsername: user }), ...globals },
         { host, port: sshPort ?? port, flags, command: remote },
