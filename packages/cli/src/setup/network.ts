@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import { groupBy, isPublicAddress } from '@muster/core';
+import { autoPortRange } from '@muster/core/routes';
 import { apiPort } from '@muster/trust';
 import { UsageError } from '../args/errors.ts';
 import { addressCandidates, intactMembershipOf, isNewHost, refuse } from './plan.ts';
@@ -37,7 +38,7 @@ export interface NetworkCheck {
 }
 
 const etcdPorts = { client: apiPort + 1, peer: apiPort + 2 };
-const firstUnitPort = 20_000;
+const firstUnitPort = autoPortRange.first;
 const remedy = 'let the hosts reach each other on all ports';
 
 /** Reads the routes of the joining hosts. No packet is sent, so firewalls do not matter yet. */

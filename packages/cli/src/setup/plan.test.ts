@@ -1,4 +1,5 @@
 import { checkNetwork, readNetwork } from './network.ts';
+import type { PlannedHost } from './network.ts';
 import { addressCandidates, chooseFirstServer, planHosts } from './plan.ts';
 import type { ClusterFacts, SetupWishes } from './plan.ts';
 import type { HostFacts, Role } from './probe.ts';
@@ -195,6 +196,7 @@ test("ufw gets only the rules that it lacks and can take, and the proxy's only w
     'ufw route allow out on podman+ from 10.0.0.2',
   ]);
   expect(commands(fresh('a', { ufw }))).toContain('ufw allow 443/tcp');
+  expect(commands(member('a', 'server', { ufw, proxyPorts: [80] }))).toContain('ufw allow 443/tcp');
   expect(commands(fresh('a'))).toEqual([]);
 });
 
@@ -214,7 +216,7 @@ test.each<[Role, string, string, 'problems' | 'warnings', string]>([
     ...each,
     host: { read } as Host,
   }));
-  const network = await readNetwork({ hosts, first: hosts[0]!, cluster }, undefined);
+  const network = await readNetwork({ hosts, first: hosts[0] as PlannedHost, cluster }, undefined);
   expect(await checkNetwork(network)).toMatchObject({
     problems: [],
     warnings: [],

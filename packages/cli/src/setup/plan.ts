@@ -53,9 +53,9 @@ export function isNewHost({ member, pending }: HostFacts): boolean {
   return member === null && pending === null;
 }
 
-/** Returns the ports on which a host receives visitors, or will after setup. */
+/** Returns the ports on which a host receives visitors, or will once there is a route. */
 export function proxyPortsOf({ step, proxyPorts }: HostPlan): readonly number[] {
-  return step === null ? proxyPorts : [80, 443];
+  return step !== null || proxyPorts.includes(80) ? [80, 443] : proxyPorts;
 }
 
 /**

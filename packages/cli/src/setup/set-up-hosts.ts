@@ -100,8 +100,7 @@ async function prepare(
   const probeAll = (install: readonly string[]) =>
     Promise.all(
       connected.map(async (host) => {
-        const onLine = (line: string) =>
-          line === '' || terminal.printError(`${host.destination.shown}: ${line}`);
+        const onLine = (line: string) => terminal.printError(`${host.destination.shown}: ${line}`);
         await host.read('wait-for-lock', { onLine });
         const packages = [...new Set([...basePackages, ...install])];
         return { ...(await probeHost(host, { version: source.version, packages })), host };

@@ -22,7 +22,9 @@ function useHost(startup: string, clock = realTimer): void {
 test('a greeting without a final newline is skipped', async () => {
   useHost('printf Welcome');
   await host.connect();
-  expect(await host.read('check-root')).toBe('');
+  const lines: string[] = [];
+  expect(await host.read('check-root', { onLine: (line) => lines.push(line) })).toBe('');
+  expect(lines).toEqual([]);
 });
 
 test('an unknown step fails', async () => {

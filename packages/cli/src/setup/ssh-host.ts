@@ -125,7 +125,11 @@ export class SshHost implements Host {
     const start = `[ $(id -u) = 0 ] || set -- sudo -n; exec "$@" bash -c "$(echo ${encoded} | base64 -d)" "$SSH_CONNECTION"`;
     const child = this.#ssh('no', `sh -c '${start}'`);
     child.stdin.end(input);
-    const ended = this.#collect(child, (line) => `${line}\n` === marker || onLine?.(line));
+    let hasBegun = false;
+    const ended = this.#collect(child, (line) => {
+      if (hasBegun) onLine?.(line);
+      else hasBegun = `${line}\n` === marker;
+    });
     const output = await this.#limit(child, ended, script.minutes[step]);
     if (output === null)
       throw new HostError(

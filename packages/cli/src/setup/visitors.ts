@@ -11,9 +11,12 @@ export async function visitorWarnings(hosts: readonly PlannedHost[]): Promise<st
   const warnings = hosts.map(async (plan) => {
     const address = await addressForVisitors(plan);
     const ports = proxyPortsOf(plan);
-    // On a host that has just joined a running cluster, the proxy may start later or never.
-    const acceptsRefusal = !founds && plan.step === 'join';
-    const open = await Promise.all(ports.map((port) => isOpen(address, port, acceptsRefusal)));
+    // The proxy opens port 443 with its first route, and may start later on an added host.
+    // Until then, a refused connection shows that no firewall drops the packets.
+    const listening = founds ? [80] : plan.proxyPorts;
+    const open = await Promise.all(
+      ports.map((port) => isOpen(address, port, !listening.includes(port))),
+    );
     const closed = ports.filter((_, i) => !open[i]);
     if (closed.length === 0) return [];
     const own = plan.ufw === null ? 'the firewall of the host' : 'ufw';

@@ -60,10 +60,15 @@ test('three commands lead to a page over HTTPS, on hosts whose ufw admits only s
   await lab.sh(3, `echo 'printf Welcome' >/root/.bashrc`);
   await laptop.sh(`printf 'Host m3\\nRemoteCommand tmux\\n' >>config`);
   // With a second address, which the others do not reach, setup has to choose.
-  const network = `--net=/proc/${(await lab.machine(1)).pid}/ns/net`;
-  await lab.net('nsenter', network, 'ip', 'address', 'add', '192.168.78.1/24', 'dev', 'eth0');
+  for (const { machine, pid } of (await lab.status()).machines) {
+    const change =
+      machine === 1
+        ? 'address add 192.168.78.1/24 dev eth0'
+        : 'route add 192.168.78.1 via 192.168.78.254 dev eth0 onlink';
+    await lab.net('nsenter', `--net=/proc/${pid}/ns/net`, 'ip', ...change.split(' '));
+  }
   const said = await laptop.sh(
-    `while sleep 1; do echo y; done | TERM=dumb script -qec '${setup}' /dev/null`,
+    `while sleep 1; do echo y; done | TERM=dumb script -E never -qec '${setup}' /dev/null`,
   );
   expect(said).toMatch(/Add these rules to ufw[^]*Make these changes[^]*The cluster is ready/);
   expect(said).not.toMatch(/muster1_|warning/);

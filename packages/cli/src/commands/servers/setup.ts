@@ -39,7 +39,7 @@ export function defineSetupVerb(verb: Command, context: CommandContext): void {
     .option('--name <name>', 'the name of the cluster on this computer', parseClusterName)
     .option('--address <ip>', "the first host's address in a new cluster")
     .option('--package <file>', "install this .deb of muster, not this musterctl's version")
-    .option('--debian-etcd', "take Debian 13's older etcd if the mirrors lack the pinned one")
+    .option('--debian-etcd', 'on Debian 13, take its older etcd if no mirror has the pinned one')
     .option('--ufw', 'add the rules that hosts with ufw need, without asking')
     .addOption(yesOption())
     .action(async (destinations: SshDestination[]) => {
