@@ -89,7 +89,7 @@ export class UnitStateTracker {
   /** Updates the states. If a call to systemd fails, all of them stay as they were. */
   async update(inputs: readonly UnitInput[], events: EventsSinceLastPass): Promise<void> {
     const now = this.#options.clock.monotonic();
-    this.#forgetReplaced(inputs, events);
+    this.#forgetRepaired(inputs, events);
     await this.#health.readFiles(inputs, events);
     const runs = await this.#runs(inputs, events);
     await this.#timers.update(inputs, events.ended);
@@ -157,15 +157,22 @@ export class UnitStateTracker {
     for (const unit of this.#flaps.keys()) if (!states.has(unit)) this.#flaps.delete(unit);
   }
 
-  /** Resets the flapping history of units that were restarted with a new file or credential. */
-  #forgetReplaced(inputs: readonly UnitInput[], { awaited, ended }: EventsSinceLastPass): void {
+  /**
+   * Resets the flapping history of units that may have been repaired: a user has started, stopped or
+   * restarted them, or they were restarted with a new file or credential.
+   */
+  #forgetRepaired(inputs: readonly UnitInput[], { awaited, ended }: EventsSinceLastPass): void {
     for (const { unit, checkpoint } of inputs) {
       const hasJob = awaited.has(unit) || ended.has(unit);
       const before = this.#states.get(unit);
-      const hasNewValue =
-        before?.input.checkpoint?.credentialRevision !== checkpoint?.credentialRevision;
-      if (hasJob && (hasNewValue || before?.report.hash !== checkpoint?.hash))
-        this.#flaps.delete(unit);
+      const earlier = before?.input.checkpoint;
+      const hasNewValue = earlier?.credentialRevision !== checkpoint?.credentialRevision;
+      const isReplaced = hasJob && (hasNewValue || before?.report.hash !== checkpoint?.hash);
+      const isRequested =
+        earlier?.restarts !== checkpoint?.restarts ||
+        earlier?.starts !== checkpoint?.starts ||
+        earlier?.desiredState !== checkpoint?.desiredState;
+      if (isReplaced || isRequested) this.#flaps.delete(unit);
     }
   }
 

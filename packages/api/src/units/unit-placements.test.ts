@@ -136,3 +136,11 @@ test.each<[Partial<UnitState>, string]>([
 ])('%j: %s', (more, expected) => {
   expect(unitFailureReason({ ...state, ...more })).toBe(expected);
 });
+
+test.each([
+  ['pending', 'm1 failed:  ended: m1'],
+  ['passing', 'm1 failed: '],
+] as const)('a flapping copy whose check is %s', (status, expected) => {
+  const check = { status, hasPassed: status === 'passing' };
+  expect(summarize({ state: { ...up, flapping: 59, check } })).toBe(expected);
+});

@@ -2,6 +2,7 @@ import {
   processActivityOf,
   unitFailureReason,
   hasCurrentCounters,
+  isServing,
   waitsForTurn,
 } from '@muster/core';
 import type { ActiveAndSubState, Unit, UnitRegistry, UnitState } from '@muster/core';
@@ -26,8 +27,9 @@ export interface UnitPlacements {
   readonly failed: ReadonlySet<string>;
   /**
    * The other holders on which the unit is down or going down: it has finished, it was stopped
-   * there, or it waits for systemd to restart it. A oneshot without `RemainAfterExit=` is not
-   * started there, because it may have done its work, or may do it before the start arrives.
+   * there, it waits for systemd to restart it, or it is flapping and not up.
+   * A oneshot without `RemainAfterExit=` is not started there, because it may have done its work,
+   * or may do it before the start arrives.
    */
   readonly ended: ReadonlySet<string>;
 }
@@ -95,6 +97,8 @@ function howDown(report: UnitState | null, live?: ActiveAndSubState): 'failed' |
   // be started twice, so this does not count as `failed`.
   if (report === null) return now === 'failed' || now === 'restarting' ? 'ended' : null;
   if (unitFailureReason(report) !== null || now === 'failed') return 'failed';
+  // A start resets the count of restarts, which would otherwise fail the wait for a repaired unit.
+  if (report.flapping !== undefined && !isServing(report)) return 'ended';
   const activity = now ?? processActivityOf(report);
   // Without a result it is not known yet whether the unit ever ran.
   if (activity === 'stopped') return now === undefined && report.result === null ? null : 'ended';

@@ -1,4 +1,4 @@
-import { bumpRestartCounter, isActive } from '@muster/core';
+import { bumpRestartCounter, bumpRestartsOnMachines, isActive } from '@muster/core';
 import type { StateReport } from '@muster/core';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
@@ -55,6 +55,38 @@ function statuses(): string[] {
     .map(({ check }) => `${check?.status ?? 'none'}${check?.isOutdated === true ? '?' : ''}`)
     .filter((status, i, all) => status !== all[i - 1]);
 }
+
+describe('a repaired unit is no longer flapping', () => {
+  const here = { machines: ['m1'], kept: new Set(['m1']) };
+
+  async function crashOften(): Promise<void> {
+    for (let i = 0; i < 6; i += 1) {
+      machine.systemd.crash(web);
+      await pass(2);
+    }
+    expect(last()).toHaveProperty('flapping');
+  }
+
+  const text = file(`${forever}\n${always}`);
+  test.each<[string, () => Promise<unknown>]>([
+    ['restart', () => cluster.changeCounters(web, bumpRestartCounter)],
+    [
+      'start',
+      () => cluster.changeCounters(web, (unit) => bumpRestartsOnMachines('starts', unit, here)),
+    ],
+    [
+      'stop and start',
+      () => cluster.write(web, text, 'loaded').then(() => cluster.write(web, text)),
+    ],
+  ])('after %s, until it crashes as often again', async (_, request) => {
+    await cluster.write(web, text);
+    await crashOften();
+    await request();
+    expect(last()).toMatchObject({ activeState: 'active' });
+    expect(last()).not.toHaveProperty('flapping');
+    await crashOften();
+  });
+});
 
 describe('a check', () => {
   test('is pending from the first active state until it passes, and writes nothing at rest', async () => {
