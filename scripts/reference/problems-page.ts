@@ -58,6 +58,8 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'proxy-cannot-connect':
     'An ingress machine cannot connect to instances that are up, for example because of a firewall.',
   'proxy-refuses': 'HAProxy rejects the value of a secret. The last working value stays in use.',
+  'route-failing':
+    'Most requests of a route have got a status of 5xx for 2 minutes. `RouteAlert=no` turns this off.',
   'route-certificate-missing':
     'A host has no certificate, and either an order has failed or its units and the proxy were started more than 2 minutes ago.',
   'route-certificate-wrong-ca':

@@ -11,6 +11,7 @@ export type { NonEmptyArray } from './runtime/group-by.ts';
 export { realTimer } from './runtime/timeout.ts';
 export { conditionOf } from './status/condition.ts';
 export { healthCheckNote, explainFailure, needsAttention } from './status/failure-phrases.ts';
+export { concernsProject } from './status/project-problems.ts';
 export { shortList } from './text/first-few.ts';
 export { formatBytes } from './text/quantities.ts';
 export { parseUnitName, templateOrName } from './unit-file/unit-name.ts';

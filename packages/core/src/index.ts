@@ -82,7 +82,12 @@ export type {
   JoinToken,
 } from './model/access.ts';
 export type { Address, ReachablePort } from './model/address.ts';
-export { mustWithholdUnitFile, isHolder, assignmentRoles } from './model/assignment.ts';
+export {
+  mustWithholdUnitFile,
+  isFailoverHistory,
+  isHolder,
+  assignmentRoles,
+} from './model/assignment.ts';
 export type {
   Assignment,
   Placement,
@@ -510,6 +515,8 @@ export {
   describeFlapping,
 } from './status/failure-phrases.ts';
 export { unkeptVolumesOf } from './status/container-problems.ts';
+export { cannotExecuteProgram, missingProgramOf } from './status/missing-program.ts';
+export { concernsProject } from './status/project-problems.ts';
 export { stalledStartMs } from './status/service-problems.ts';
 export { mergeTimerHistory } from './status/timer-history.ts';
 export { hostsFileLines } from './names/hosts-lines.ts';

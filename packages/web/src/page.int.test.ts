@@ -87,7 +87,7 @@ test('the verdict follows the cluster, with one card for each problem', async ()
   await sees(
     page,
     'article',
-    /^3 instances of thumbs@ have failed on .*203\/EXEC: its program cannot be run no such file$/,
+    /^3 instances of thumbs@ have failed on .*203\/EXEC: its program cannot be run Check that .* no such file$/,
   );
   expect(await page.title()).toBe('There is one problem. · muster');
   expect(await page.getAttribute('[rel=icon]', 'href')).toBe('wrong.svg');
@@ -138,6 +138,30 @@ test('routes have a view once there are some, which follows copies and certifica
   await sees(page, '.proxies', 'The proxy on ams-01 is not current: <b>no room</b>');
   await page.setViewportSize({ width: 360, height: 740 });
   await expectNoSidewaysScroll();
+});
+
+test('a project whose instances are up is not green beside its problem', async () => {
+  await show(3, 3);
+  const routed = new RoutedCluster(cluster);
+  routed.serveShop();
+  routed.setHost({ project: 'store' });
+  await cluster.rollOut('store', 'db.service');
+  routed.load(0, { failingRoutes: [`${shop}/`] });
+  const title = `Requests to ${shop} are failing`;
+  await sees(page, 'article', title);
+  const mark = page.locator('.projects .unhealthy');
+  await mark.waitFor();
+  await go(page, '#/project/store');
+  await sees(page, 'p.problem', title);
+  await go(page, '#/routes');
+  await page.locator('.routes .unhealthy').waitFor();
+  await go(page, '#/');
+  routed.load(0);
+  await sees(page, 'h1', 'All is well.');
+  expect(await mark.count()).toBe(0);
+  routed.load(0, { problem: 'no room' });
+  await page.reload();
+  await mark.waitFor();
 });
 
 test('a project plots its last hour of traffic, with its deploys', async () => {

@@ -1,4 +1,4 @@
-import { unitFactsOf } from '@muster/core';
+import { isFailoverHistory, unitFactsOf } from '@muster/core';
 import type { RescheduleHistory, Unit } from '@muster/core';
 import type { RescheduleFailuresBody } from '@muster/protocol';
 
@@ -12,6 +12,7 @@ export function renderRescheduleFailures(
   failures: RescheduleHistory | null,
 ): RescheduleFailuresBody | null {
   if (failures === null || failures.unitRevision !== unit.modRevision) return null;
+  if (isFailoverHistory(failures)) return null;
   const { attempts, machines } = failures;
   const limit = unitFactsOf(unit.name, text).requirements.reschedule?.limit ?? 0;
   const isExhausted = attempts >= limit;

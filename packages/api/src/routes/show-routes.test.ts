@@ -68,6 +68,24 @@ test('a copy that a proxy cannot reach is a problem for as long as the copy is u
   expect(await problems()).toEqual([]);
 });
 
+test('a failing route is one problem of its project, unless its units opt out', async () => {
+  routed.serveShop();
+  routed.setHost({ project: 'store' });
+  for (const on of [0, 1]) routed.load(on, { failingRoutes: [`${shop}/`, 'removed.test/'] });
+  expect(await problems()).toMatchObject([
+    {
+      code: 'route-failing',
+      title: `Requests to ${shop} are failing`,
+      project: 'store',
+      machines: [idOf(0), idOf(1)],
+      remedy: has('musterctl logs store'),
+    },
+  ]);
+  const fleet = `Ports=auto\nRoute=${shop}\nRouteAlert=no`;
+  for (const on of [0, 1, 2]) made.addUnit(`shop@${on}.service`, on, { fleet });
+  expect(await problems()).toEqual([]);
+});
+
 test('a copy that is newer than the probes of a proxy is listed, but is no problem', async () => {
   routed.serveShop();
   const unprobed = async () =>

@@ -4,6 +4,9 @@ import { withMachineLabels } from './machine-label.ts';
 
 type ClusterProblem = ClusterProblemsBody['causes'][number];
 
+/** The log lines to print below each problem, by its key. */
+export type ProblemLogs = ReadonlyMap<string, readonly string[]>;
+
 /** Problems whose reason is omitted here, because `musterctl status` prints it further up. */
 const explainedAbove = new Set([
   'no-leader',
@@ -14,20 +17,25 @@ const explainedAbove = new Set([
 ]);
 
 /** Formats the problems at the end of `musterctl status`, which the web page also shows. */
-export function clusterProblemLines({
-  causes,
-  total,
-}: Pick<ClusterProblemsBody, 'causes' | 'total'>): string[] {
+export function clusterProblemLines(
+  { causes, total }: Pick<ClusterProblemsBody, 'causes' | 'total'>,
+  logs: ProblemLogs,
+): string[] {
   if (total === 0) return [];
-  const lines = causes.flatMap(linesOf);
+  const lines = causes.flatMap((problem) => linesOf(problem, logs.get(problem.key) ?? []));
   const more = total === causes.length ? [] : [`    and ${total - causes.length} more`];
   return ['  What is wrong:', ...lines.map(escapeControls), ...more];
 }
 
-function linesOf(problem: ClusterProblem): string[] {
+function linesOf(problem: ClusterProblem, log: readonly string[]): string[] {
   const { code, title, why, remedy = '' } = problem;
   // The remedy keeps full machine ids, so that its command can be copied and run.
-  const details = [explainedAbove.has(code) ? '' : withMachineLabels(why), hintOf(problem), remedy];
+  const details = [
+    explainedAbove.has(code) ? '' : withMachineLabels(why),
+    ...log,
+    hintOf(problem),
+    remedy,
+  ];
   const lines = details.flatMap((text) => text.split('\n')).filter(Boolean);
   return [`    ${withMachineLabels(title)}`, ...lines.map((line) => `      ${line}`)];
 }

@@ -29,12 +29,7 @@ export async function fetchInvocationLog(
   { unit, machine, invocationId }: UnitInvocation,
 ): Promise<string[]> {
   const signal = AbortSignal.timeout(journalTimeoutMs);
-  const read = async (which: { invocation: string } | Span): Promise<Entry[]> => {
-    const query = { machine, lines: fetchedLines, output: 'json', ...which };
-    const pieces: Uint8Array[] = [];
-    for await (const piece of client.journal(unit, query, signal)) pieces.push(piece);
-    return Buffer.concat(pieces).toString().split('\n').filter(Boolean).map(parseEntry);
-  };
+  const read = (which: Selection) => readEntries(client, unit, { machine, ...which }, signal);
   try {
     // Filter again here, because an older musterd ignores the `invocation` parameter.
     const entries = (await read({ invocation: invocationId })).filter((entry) =>
@@ -48,6 +43,31 @@ export async function fetchInvocationLog(
   } catch {
     return [];
   }
+}
+
+/** Like `fetchInvocationLog`, for a run of which only the start is known, in ms since the epoch. */
+export async function fetchLogSince(
+  client: Pick<ApiClient, 'journal'>,
+  { unit, machine, since }: Omit<UnitInvocation, 'invocationId'> & { readonly since: number },
+): Promise<string[]> {
+  const signal = AbortSignal.timeout(journalTimeoutMs);
+  const entries = await readEntries(client, unit, { machine }, signal).catch(() => []);
+  const ofRun = entries.filter((entry) => Number(entry('__REALTIME_TIMESTAMP')) / 1000 >= since);
+  return lastLines(ofRun.flatMap(linesOf));
+}
+
+type Selection = Partial<Span> & { readonly invocation?: string };
+
+async function readEntries(
+  client: Pick<ApiClient, 'journal'>,
+  unit: string,
+  which: Selection & { readonly machine: string },
+  signal: AbortSignal,
+): Promise<Entry[]> {
+  const query = { lines: fetchedLines, output: 'json', ...which };
+  const pieces: Uint8Array[] = [];
+  for await (const piece of client.journal(unit, query, signal)) pieces.push(piece);
+  return Buffer.concat(pieces).toString().split('\n').filter(Boolean).map(parseEntry);
 }
 
 /** Keeps only the first frame of a stack trace of Node.js, Java or .NET, whose error stands above it. */

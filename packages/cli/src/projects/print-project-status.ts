@@ -3,9 +3,11 @@ import { describeTraffic, sumTrafficByMinute } from '@muster/core/routes';
 import type { CommandContext } from '../connection/context.ts';
 import { dataBackupLines } from '../output/backup-lines.ts';
 import { clusterProblemLines } from '../output/problem-lines.ts';
+import type { ProblemLogs } from '../output/problem-lines.ts';
 import { labelAndEscape, machineCell, machineLabeler } from '../output/machine-label.ts';
 import { formatTable } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
+import { fetchProblemLogs } from '../progress/problem-logs.ts';
 import { FailureLogCache } from './failure-logs.ts';
 import type { ProjectStatus, UnitGroupStatus } from './project-status.ts';
 import { projectUrlLine } from './project-urls.ts';
@@ -22,15 +24,23 @@ export async function printProjectStatus(
   status: ProjectStatus,
 ): Promise<void> {
   const style = { hasColour: terminal.hasColour, now: Date.now() };
-  terminal.print(projectStatusLines(status, style).join('\n'));
   const { rollout } = status;
   const units = rollout.units.filter(({ failure }) => failure !== undefined).slice(0, 1);
+  const others = status.causes
+    .slice(0, most.causes)
+    .filter(({ example }) => example?.unit !== units[0]?.unit);
+  const problemLogs = await fetchProblemLogs(connect(), others);
+  terminal.print(projectStatusLines(status, problemLogs, style).join('\n'));
   const logs = new FailureLogCache(connect());
   const log = await logs.report({ ...rollout, units }, machineLabeler([]));
   if (log.length > 0) terminal.print(['', ...log].join('\n'));
 }
 
-function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions): string[] {
+function projectStatusLines(
+  status: ProjectStatus,
+  logs: ProblemLogs,
+  style: RolloutFormatOptions,
+): string[] {
   const { project, rollout, urls, units, timers, causes, otherCauses } = status;
   // A healthy timer needs no row, because the row of its job has the next run.
   const shown = units
@@ -48,7 +58,7 @@ function projectStatusLines(status: ProjectStatus, style: RolloutFormatOptions):
   const more = (count: number, command: string): string[] =>
     count > 0 ? [`  and ${count} more: musterctl ${command}`] : [];
   const problems = [
-    ...clusterProblemLines({ causes: causes.slice(0, most.causes), total: causes.length }),
+    ...clusterProblemLines({ causes: causes.slice(0, most.causes), total: causes.length }, logs),
     ...(otherCauses === 0
       ? []
       : [`  The cluster has ${pluralize(otherCauses, 'other problem')}: musterctl status`]),

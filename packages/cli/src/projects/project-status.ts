@@ -1,6 +1,13 @@
 import { nullIfUnsupported } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { conditionOf, copyConditions, groupBy, parseUnitName, templateOrName } from '@muster/core';
+import {
+  concernsProject,
+  conditionOf,
+  copyConditions,
+  groupBy,
+  parseUnitName,
+  templateOrName,
+} from '@muster/core';
 import type { ClusterProblemsBody, UnitBody, UnitStatesBody } from '@muster/protocol';
 import { projectUrls } from './project-urls.ts';
 import { fetchTraffic } from './route-traffic.ts';
@@ -36,12 +43,8 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
   const units = allUnits.filter((unit) => unit.project === project);
   const names = new Set(units.map(({ name }) => name));
   const urls = projectUrls(routes, project);
-  const clusterProblems = (problems?.causes ?? []).filter(
-    (problem) =>
-      problem.project === project ||
-      problem.units.some((unit) => names.has(unit)) ||
-      // The problems of proxies name no units, but affect all projects that have routes.
-      (urls.length > 0 && problem.code.startsWith('proxy-')),
+  const clusterProblems = (problems?.causes ?? []).filter((problem) =>
+    concernsProject(problem, { name: project, units: names, hasRoutes: urls.length > 0 }),
   );
   const groups = withMissingInstances(unitGroupStatuses(units, states), clusterProblems);
   const isDown = groups.some(({ isHealthy }) => !isHealthy);

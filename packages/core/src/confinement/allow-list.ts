@@ -408,6 +408,7 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['RouteRedirectFrom', redirectedHosts],
     ['RouteAuth', routePasswords],
     ['RouteAllow RouteAffinity RouteProtocol RouteTimeoutSec RouteReuse RouteErrorLimit', any],
+    ['RouteAlert', any],
     ['Files', files],
     ['Assets', any],
   ],

@@ -90,7 +90,7 @@ export interface Placement {
   readonly unit: string;
   /** Sorted by machine. An empty list is stored only together with `failures`, `hash` or `left`. */
   readonly machines: readonly { readonly machine: string; readonly role: AssignmentRole }[];
-  /** Absent if the leader never moved the unit because it had failed (`Reschedule=on-failure`). */
+  /** Present after moves for `Reschedule=on-failure`, and after a failover until the unit has run. */
   readonly failures?: RescheduleHistory;
   /**
    * The hash of the unit file that the unit had on its last machine. Stored while the unit is
@@ -107,6 +107,7 @@ export interface Placement {
 
 /** Counts how often the leader took a unit off a machine because it had failed there. */
 export interface RescheduleHistory {
+  /** Counts only the moves for `Reschedule=on-failure`. See `isFailoverHistory` for 0. */
   readonly attempts: number;
   /** The machines where the unit failed, without duplicates. The latest is last. At most 64. */
   readonly machines: readonly string[];
@@ -115,6 +116,14 @@ export interface RescheduleHistory {
    * these failures no longer count.
    */
   readonly unitRevision: Revision;
+}
+
+/**
+ * Whether the history is that of a unit which has not run since its failover. Its `machines` are
+ * those that could not execute the unit's program.
+ */
+export function isFailoverHistory(history: RescheduleHistory | null): boolean {
+  return history?.attempts === 0;
 }
 
 /**

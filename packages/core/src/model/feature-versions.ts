@@ -36,6 +36,8 @@ const firstVersions = {
   errorLimit: 19,
   unitData: 20,
   dataOperations: 21,
+  failoverHistory: 21,
+  routeAlert: 21,
   setupPackages: 21,
 } as const;
 

@@ -131,6 +131,8 @@ export interface ProxyReport {
    * has not read the addresses, or is too old to say.
    */
   readonly probedRevision?: Revision | undefined;
+  /** The `routeKey` of each route on which most requests have been failing. Absent if none. */
+  readonly failingRoutes?: readonly string[] | undefined;
   /** The reason why musterd cannot keep the proxy up to date, as one sentence. */
   readonly problem?: string | undefined;
   readonly modRevision: Revision;

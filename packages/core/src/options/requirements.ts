@@ -71,6 +71,8 @@ export interface Requirements
   readonly isOnce: boolean;
   /** Null if a failed unit stays on its machine, as it always does if no other is allowed. */
   readonly reschedule: ReschedulePolicy | null;
+  /** Set for an explicit `Reschedule=never`, which also holds for 203/EXEC after a failover. */
+  readonly neverReschedules?: true;
   readonly onPartition: OnPartition;
   readonly availability: AvailabilityPolicy;
   /** The health check. Without one, muster knows only whether the unit is active. */
@@ -165,6 +167,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
     isSticky,
     isOnce,
     reschedule: isFixed || isSticky || isOnce ? null : reschedule,
+    ...(valueOf('Reschedule') === 'never' && { neverReschedules: true }),
     onPartition: partition.onPartition,
     availability: availability.availability,
     check,

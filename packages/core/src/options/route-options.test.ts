@@ -55,6 +55,7 @@ test.each([
   [`${routed};[Service];RouteAuth=users`, 'would protect nothing'],
   [`${routed};RouteAffinity=yes`, 'write cookie or none'],
   [`${routed};RouteReuse=get`, 'neither yes nor no'],
+  [`${routed};RouteAlert=never`, 'neither yes nor no'],
   [`${routed};RouteErrorLimit=0.05`, 'needs a percentage'],
   [`${routed};RouteErrorLimit=100%`, 'needs a percentage'],
   [`${routed};RouteProtocol=grpc`, 'write h2c or http'],

@@ -21,6 +21,7 @@ export const routeOptionNames = [
   'RouteTimeoutSec',
   'RouteReuse',
   'RouteErrorLimit',
+  'RouteAlert',
 ] as const;
 
 /** The options of the proxy's unit that say how it learns a client's address. */
@@ -126,6 +127,12 @@ export function readErrorLimit(file: UnitFile): number | undefined | string {
   if (value === null) return undefined;
   if (/^\d{1,2}(?:\.\d+)? ?%$/.test(value)) return Number.parseFloat(value);
   return `RouteErrorLimit=${value} needs a percentage below 100, as in RouteErrorLimit=5%`;
+}
+
+/** Parses `RouteAlert=`. On error, returns the problem as a sentence. */
+export function readRouteAlert(file: UnitFile): boolean | string {
+  const value = lastFleetLine(file, 'RouteAlert') ?? 'yes';
+  return parseSystemdBoolean(value) ?? `RouteAlert=${value} is neither yes nor no`;
 }
 
 /** Parses `TrustedProxies=` and `ProxyProtocol=`. On error, returns the problem as a sentence. */

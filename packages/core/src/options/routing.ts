@@ -10,6 +10,7 @@ import type { RouteParseContext } from './route-lines.ts';
 import {
   applyRouteOptions,
   readErrorLimit,
+  readRouteAlert,
   readTrustedProxies,
   routeOptionNames,
   strayRouteOptions,
@@ -29,6 +30,8 @@ export interface UnitRouting {
   readonly routes?: readonly Route[];
   /** `RouteErrorLimit=`, from 0 to below 100. */
   readonly errorLimitPercent?: number;
+  /** Set for `RouteAlert=no`. */
+  readonly expectsRouteErrors?: true;
   /** Set for `Proxy=haproxy`. `certificates` is `internal` or the URL of an ACME directory. */
   readonly proxy?: { readonly certificates: string };
   /** Set for a proxy with `TrustedProxies=`. */
@@ -54,6 +57,8 @@ export function readRouting(
   if (typeof trusted === 'string') problems.push(trusted);
   const limit = routes === null ? undefined : readErrorLimit(source.file);
   if (typeof limit === 'string') problems.push(limit);
+  const alert = routes === null || readRouteAlert(source.file);
+  if (typeof alert === 'string') problems.push(alert);
   if (isAuto) warnings.push(...autoPortWarnings(source));
   const stray = strayRouteOptions(source.file);
   problems.push(...stray.problems);
@@ -61,8 +66,9 @@ export function readRouting(
   const findings = { problems, warnings };
   const trust = typeof trusted === 'object' && { trustedProxies: trusted };
   const errors = typeof limit === 'number' && { errorLimitPercent: limit };
+  const expected = alert === false && { expectsRouteErrors: true as const };
   if (routes !== null)
-    return { routing: { routes, ...errors, routingOption: 'Route=' }, ...findings };
+    return { routing: { routes, ...errors, ...expected, routingOption: 'Route=' }, ...findings };
   if (typeof proxy === 'object')
     return { routing: { proxy, ...trust, routingOption: 'Proxy=' }, ...findings };
   return { routing: isAuto ? { routingOption: 'Ports=auto' } : {}, ...findings };

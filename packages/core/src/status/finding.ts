@@ -47,8 +47,13 @@ export interface ProblemFinding {
   readonly project?: string;
   /** When the problem began, in ms since the epoch. */
   readonly since?: number | null;
-  /** One affected copy, whose journal may have details. */
-  readonly example?: Pick<CopyStateWithCondition, 'unit' | 'machine' | 'since'>;
+  /**
+   * One affected copy, whose journal may have details. Clients fetch those with their own rights,
+   * because findings also reach readers and webhooks.
+   */
+  readonly example?: Pick<CopyStateWithCondition, 'unit' | 'machine' | 'since'> & {
+    readonly invocationId?: string;
+  };
   /** If an earlier finding lists this unit, this finding is merged into it as a consequence. */
   readonly causedBy?: string | null;
 }

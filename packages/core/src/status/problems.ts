@@ -39,6 +39,7 @@ import {
 import {
   findExpiredRouteCerts,
   findExpiringRouteCerts,
+  findFailingRoutes,
   findMissingProxy,
   findMissingRouteCerts,
   findProxiesWithoutMusterd,
@@ -140,6 +141,7 @@ const finders = {
   'proxy-problem': findProxyProblems,
   'proxy-cannot-connect': findUnreachableCopies,
   'proxy-refuses': findRefusedProxyCredentials,
+  'route-failing': findFailingRoutes,
   'route-certificate-missing': findMissingRouteCerts,
   'route-certificate-wrong-ca': findWrongIssuerRouteCerts,
   'route-certificate-expired': findExpiredRouteCerts,

@@ -1,7 +1,9 @@
 import { isProxyCredential } from '../model/credential.ts';
+import { routeKey } from '../routes/backends.ts';
 import { getOrCreate } from '../runtime/get-or-create.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
+import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import type { CertificateStatus } from './certificate-status.ts';
 import { isRecent } from './finding.ts';
 import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
@@ -71,6 +73,34 @@ export const findUnreachableCopies: ProblemFinder = (evidence) =>
       machines: [machine],
     };
   });
+
+/** Finds the routes that some proxy reports as failing, unless their units are stopped or opt out. */
+export const findFailingRoutes: ProblemFinder = (evidence) => {
+  const { snapshot } = evidence;
+  const reports = statusOf(evidence).proxies.flatMap(({ machine, state }) => {
+    const routes = state === 'up' ? snapshot.proxies.get(machine)?.failingRoutes : undefined;
+    return routes?.map((route) => ({ route, machine })) ?? [];
+  });
+  const byRoute = groupBy(reports, ({ route }) => route);
+  const shouldAnswer = ({ unit: name }: { unit: string }): boolean => {
+    const unit = snapshot.units.get(name);
+    if (unit?.desiredState !== 'launched') return false;
+    return unitFactsIn(snapshot, name, unit.hash).requirements.expectsRouteErrors !== true;
+  };
+  return statusOf(evidence).routes.flatMap((route) => {
+    const { name, project, units, copies } = route;
+    const machines = byRoute.get(routeKey(route))?.map(({ machine }) => machine);
+    if (machines === undefined || !copies.some(shouldAnswer)) return [];
+    return {
+      subject: routeKey(route),
+      title: `Requests to ${name} are failing`,
+      why: `Most responses of the proxy on ${shortList(machines, 2)} had a status of 5xx for 2 minutes or more.`,
+      remedy: `Read the log: musterctl logs ${project ?? units.join(' ')}\nIf these responses are intended, add RouteAlert=no to [X-Fleet].`,
+      machines,
+      ...(project !== null && { project }),
+    };
+  });
+};
 
 export const findRefusedProxyCredentials: ProblemFinder = (evidence) => {
   const all = statusOf(evidence).proxies.flatMap(({ machine, refused }) =>

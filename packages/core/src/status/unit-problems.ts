@@ -4,6 +4,7 @@ import type { PendingUnit } from '../interfaces/explainer.ts';
 import { formatUnitFailure } from '../model/exit-status.ts';
 import { dataMoveHelperPrefix } from '../model/pin.ts';
 import { hasTimerRunFailed } from '../model/timer.ts';
+import type { UnitState } from '../model/unit-state.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import type { NonEmptyArray } from '../runtime/group-by.ts';
 import { shortList } from '../text/first-few.ts';
@@ -12,6 +13,7 @@ import { optionValues } from '../unit-file/parser.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
 import type { ProblemFinder, CopyStateWithCondition } from './finding.ts';
+import { cannotExecuteProgram, missingProgramOf } from './missing-program.ts';
 import { mergeTimerHistory } from './timer-history.ts';
 
 /** The verb in the title of each condition's finding. */
@@ -34,10 +36,12 @@ export function conditionProblemFinder(
 ): ProblemFinder {
   const isMeant = (copy: CopyStateWithCondition): boolean =>
     copy.condition === condition && needsAttention(copy) && (copy.problem !== null) === isRefused;
-  return ({ copies }) =>
+  return ({ snapshot, copies }) =>
     alike(copies.filter(isMeant), failureKind).map(([subject, group]) => {
       const [first] = group;
       const { unit, machine } = first;
+      const state = snapshot.states.get(unit)?.get(machine);
+      const invocationId = state?.invocationId;
       const units = [...new Set(group.map((copy) => copy.unit))];
       const machines = [...new Set(group.map((copy) => copy.machine))];
       // The start of the problem is unknown for these conditions: each restart resets `since`, and
@@ -47,6 +51,7 @@ export function conditionProblemFinder(
         subject,
         title: `${clause(unit, units.length, verbs[condition])} on ${shortList(machines, 2)}`,
         why: explainFailure(first) ?? '',
+        ...(state && cannotExecuteProgram(state) && { remedy: programRemedy(snapshot, state) }),
         // Java ends with 128 + SIGTERM after an orderly stop.
         ...(first.exit?.status === 143 && {
           remedy:
@@ -55,9 +60,14 @@ export function conditionProblemFinder(
         units,
         machines,
         since: isUndated ? null : group.reduce((at, { since }) => Math.min(at, since), Infinity),
-        example: { unit, machine, since: first.since },
+        example: { unit, machine, since: first.since, ...(invocationId && { invocationId }) },
       };
     });
+}
+
+function programRemedy(snapshot: ClusterSnapshot, state: UnitState): string {
+  const program = missingProgramOf(snapshot, state) ?? 'the program';
+  return `Check that ${program} is installed and executable there, then: musterctl start ${state.unit}`;
 }
 
 function failureKind(copy: CopyStateWithCondition): string {
@@ -145,6 +155,7 @@ export const findFailedTimerJobs: ProblemFinder = ({ snapshot, copies, now }) =>
       units,
       machines: [...new Set(group.map((each) => each.machine))],
       since: at,
+      ...(snapshot.machines.has(machine) && { example: { unit: job, machine, since: at } }),
     };
   });
 };

@@ -37,6 +37,7 @@ const optionVersions: readonly OptionVersion[] = [
   { feature: 'firewall', options: ['PublicPorts'] },
   { feature: 'routeReuse', options: ['RouteReuse'] },
   { feature: 'errorLimit', options: ['RouteErrorLimit'] },
+  { feature: 'routeAlert', options: ['RouteAlert'] },
   { feature: 'unitData', options: ['Backup', 'DiskMax'] },
   { feature: 'checks', describe: ({ checksOption: option }) => option && `has ${option}=` },
 ];

@@ -60,6 +60,16 @@ test('a unit moves to the only machine with its program, and shows the reason', 
   await cluster.destroy(['picky.service', 'x.service', 'y.service']);
 });
 
+test('status shows the last lines of a failed job, and the list of problems has none', async () => {
+  const command = '/bin/sh -c "echo the repository is locked; sleep 0.5; exit 1"';
+  await submit('dump.service', `[Service]\nType=oneshot\nExecStart=${command}\n`);
+  await listed('dump.service', '1/FAILURE');
+  const { stdout } = await cluster.lab.musterctl(['status'], 2);
+  expect(stdout).toMatch(/dump.service has failed.*\n.*\n +sh\[\d+\]: the repository is locked\n/);
+  expect(JSON.stringify(await (await cluster.api()).problems())).not.toContain('is locked');
+  await cluster.destroy(['dump.service']);
+});
+
 test('a start limit, a missing program and a crash are reported differently [nightly]', async () => {
   const restarts = 'Restart=on-failure\nRestartSec=100ms\n';
   await submit('limit.service', `[Service]\nExecStart=/bin/false\n${restarts}`);

@@ -50,6 +50,8 @@ export class SharedProxyState {
   unreachable: readonly BackendServer[] = [];
   /** As in `ProxyReport`. */
   probedRevision: Revision | undefined;
+  /** As in `ProxyReport`. */
+  failingRoutes: readonly string[] = [];
   readonly #parts: ProxyDependencies;
   readonly #problems = new Map<string, string>();
   #stored: PersistedProxyState;

@@ -5,6 +5,7 @@ import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 /** How long a new backend server is delayed at most while its port is recorded in etcd. */
 const flushTimeoutMs = 1_000;
 const maxUnreachable = 100;
+const maxFailingRoutes = 1000;
 
 /**
  * Writes the proxy's status (`proxy/`) and the ports that it uses (`proxied/`) to etcd, one write
@@ -49,6 +50,7 @@ export class ProxyReporter {
     const servers = this.#due;
     this.#due = null;
     if (servers === null) return;
+    const failingRoutes = this.#state.failingRoutes.slice(0, maxFailingRoutes);
     const report = {
       hash: running?.hash ?? null,
       revision: stored.revision,
@@ -56,6 +58,7 @@ export class ProxyReporter {
       refused: stored.refused.map(({ credential, message }) => ({ credential, message })),
       problem,
       probedRevision,
+      ...(failingRoutes.length > 0 && { failingRoutes }),
       ...(unreachable.length > 0 && {
         unreachable: unreachable
           .slice(0, maxUnreachable)

@@ -10,6 +10,8 @@ import {
 import type { CopyTraffic, LocalTraffic, RouteTraffic, TrafficCounts } from '@muster/core/routes';
 import type { CounterRow, WorkerCounters } from '../haproxy/counters.ts';
 import { addressKey, backendNameOf, backendServerName } from '../haproxy/tables.ts';
+import { isRouteFailing, nextErrorStreak } from './failing-routes.ts';
+import type { ErrorStreak } from './failing-routes.ts';
 import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 
 const minuteMs = 60_000;
@@ -18,6 +20,8 @@ const sampleMs = 5_000;
 const drainingSampleMs = 1_000;
 /** Readers share a sample of this age, so that they cannot keep HAProxy busy. */
 const freshMs = 250;
+
+type Increase = CounterRow & { readonly counts: TrafficCounts };
 
 /** A total, and the counts of the last minutes. */
 class TrafficSeries {
@@ -59,6 +63,8 @@ export class TrafficMeter implements LocalTraffic {
   readonly #routes = new Map<string, TrafficSeries>();
   /** By `addressKey`. */
   #copies = new Map<string, { address: Address; series: TrafficSeries }>();
+  /** By `routeKey`. */
+  #streaks = new Map<string, ErrorStreak>();
   #sampledAt: number | null = null;
 
   constructor({ host, clock, log }: ProxyDependencies, state: SharedProxyState) {
@@ -141,6 +147,7 @@ export class TrafficMeter implements LocalTraffic {
       series.add(counts, now, trafficHistoryMinutes);
     }
     this.#countCopies(increases, now);
+    this.#findFailingRoutes(increases, now);
     const loaded = new Set(this.#loadedRoutes().map(({ backend }) => backend));
     for (const backend of this.#routes.keys())
       if (!loaded.has(backend)) this.#routes.delete(backend);
@@ -148,7 +155,27 @@ export class TrafficMeter implements LocalTraffic {
     this.loop.setResync(workers.length > 1 ? drainingSampleMs : sampleMs);
   }
 
-  #countCopies(increases: readonly (CounterRow & { counts: TrafficCounts })[], now: number): void {
+  #findFailingRoutes(increases: readonly Increase[], now: number): void {
+    const ofRoutes = increases.filter(({ address }) => address === null);
+    const byBackend = groupBy(ofRoutes, ({ backend }) => backend);
+    const streaks = new Map<string, ErrorStreak>();
+    for (const { route, backend } of this.#loadedRoutes()) {
+      const before = this.#streaks.get(route) ?? null;
+      const newErrors = sumTraffic(
+        byBackend.get(backend)?.map(({ counts }) => counts) ?? [],
+      ).errors;
+      if (before === null && newErrors === 0) continue;
+      const lastMinute = sumTraffic(this.#routes.get(backend)?.minutes(1, now) ?? []);
+      const streak = nextErrorStreak(before, { newErrors, lastMinute }, now);
+      if (streak !== null) streaks.set(route, streak);
+    }
+    this.#streaks = streaks;
+    this.#state.failingRoutes = [...streaks].flatMap(([route, streak]) =>
+      isRouteFailing(streak) ? route : [],
+    );
+  }
+
+  #countCopies(increases: readonly Increase[], now: number): void {
     const records = this.#state.records();
     if (typeof records === 'string') return;
     const byServer = groupBy(increases, ({ address }) => address);

@@ -62,6 +62,25 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(entry.keeper.traffic?.totals().get('http://a.test')).toMatchObject({ requests: 6 });
   });
 
+  test('a route is reported while its requests keep failing', async () => {
+    const failingRoutes = () => entry.records.report?.failingRoutes;
+    for (let sent = 1; sent <= 10; sent += 1) {
+      expect(failingRoutes()).toBeUndefined();
+      entry.skippedMs += 15_000;
+      await entry.ask(`${a}crash`);
+      await counted(sent);
+    }
+    // A new host causes a reload, and saves the wait for the next report.
+    entry.records.route('b.test');
+    await entry.until(() => failingRoutes() !== undefined);
+    await entry.loaded();
+    expect(failingRoutes()).toEqual(['a.test/']);
+    entry.skippedMs += 60_000;
+    await entry.ask(a);
+    await counted(11);
+    await entry.until(() => failingRoutes() === undefined);
+  });
+
   test('a reload loses no counts, and the old worker exits', async () => {
     const finish = await openRequest();
     entry.records.route('b.test');

@@ -185,6 +185,7 @@ const problem = Type.Object(
       unit: Type.String(),
       machine,
       since: Type.Number(),
+      invocationId: Type.Optional(Type.String({ description: 'Its last run, if that is known.' })),
     }),
   },
   { title: 'Cause', description: 'One problem.' },

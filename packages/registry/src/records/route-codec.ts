@@ -48,6 +48,7 @@ export const { parse: parseProxyReport } = namedCodec<ProxyReport, 'machine'>('m
   thumbprint: field.optional(field.text),
   problem: field.optional(field.text),
   probedRevision: field.optional(field.count),
+  failingRoutes: field.optional(field.texts),
   unreachable: field.optional(
     field.objects({ unit: field.text, machine: field.text, port: field.count }),
   ),

@@ -111,7 +111,9 @@ function staysDown({ model, outcome, moving, turns }: Situation, name: string): 
     if (turns.has(copyKey(name, machine)) || !hasFailedOn(model, name, machine)) return null;
     const { changes, plan } = outcome();
     const isRescheduled =
-      model.failing.has(name) && !plan.exhausted.some(({ unit }) => unit === name);
+      model.specs.get(name)?.requirements.reschedule != null &&
+      model.failing.has(name) &&
+      !plan.exhausted.some(({ unit }) => unit === name);
     return changes.has(name) || isRescheduled ? null : `${name} has failed`;
   }
   const { held, unplaced, changes, isEnding } = outcome();

@@ -35,7 +35,7 @@ export interface Model extends ConstraintContext {
   readonly credentials: Pick<CredentialIndex, 'outdated' | 'usersOf'>;
   /** The units that the next plan has to look at. It skips all others. */
   readonly unsettled: ReadonlySet<string>;
-  /** Units with `Reschedule=` that have failed, or are up again but still have stored failures. */
+  /** Units with `Reschedule=` that have failed, and those whose stored failures may have to end. */
   readonly failing: ReadonlySet<string>;
   /** Units with `CheckRestartSec=` that are unhealthy, or were restarted for it. */
   readonly unhealthy: ReadonlySet<string>;

@@ -28,6 +28,7 @@ import { isLoadedOrLaunched, isWanted, reportedState } from '../hosts/unit-statu
 import type { Model } from '../model/model.ts';
 import { fileChangeNeedsRestart, withAssignedFileHash } from '../model/rolling-units.ts';
 import { copyKey } from '../hosts/copy-key.ts';
+import { newFailoverHistory } from './failover-history.ts';
 import { decideJobRuns, isSameJobRun } from './runs.ts';
 import { latestCredentialRevision } from '../model/credential-index.ts';
 import { stickyPinOf } from '../constraints/sticky.ts';
@@ -77,7 +78,7 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
   const whileAbsent = absentOf(plan, name, { assign, removed });
   const whileShutDown = shutDownOf(plan, removed);
   const machines = placementMachines([...wanted.values(), ...leaving]);
-  const failures = failuresToStore(plan, name);
+  const failures = failuresToStore(plan, name) ?? newFailoverHistory(plan.model, name, wanted);
   const hash = machines.length === 0 ? keptContent(plan, unit) : undefined;
   const left = unit === undefined ? undefined : nextMachineHistory(placement, machines);
   const isSame =

@@ -1,11 +1,15 @@
 import {
   processActivityOf,
+  cannotExecuteProgram,
   conditionOf,
+  defaultAvailability,
   formatUnitFailure,
   hasCurrentCounters,
   isActive,
   isDown,
+  isFailoverHistory,
   isServing,
+  missingProgramOf,
   parseUnitName,
   rescheduleDelayMs,
   waitsForTurn,
@@ -19,14 +23,17 @@ import type {
 } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { upToDateState } from '../hosts/unit-status.ts';
+import { hasUntriedMachine, maxFailedMachines } from './failover-history.ts';
 import type { DueReschedule, PlanOptions, RescheduleObservation, ReschedulePlan } from './plan.ts';
 import type { CopyUptimeTimer } from './up-timer.ts';
 
-const maxMachines = 64;
+/** A service of `Type=simple` is active for a moment even if its program is missing. */
+const hasRunAfterMs = defaultAvailability.minReadyMs;
 
 /**
- * Decides which failed units are tried on another machine now (`Reschedule=on-failure`). Pure. The
- * delay starts when this leader first sees the failure, so that no other clock matters.
+ * Decides which failed units are tried on another machine now: for `Reschedule=on-failure`, or for
+ * 203/EXEC after a failover. Pure. A delay starts when this leader first sees the failure,
+ * so that no other clock matters.
  */
 export function planReschedules(
   model: Model,
@@ -37,26 +44,42 @@ export function planReschedules(
   const moves = new Map<string, DueReschedule>();
   const recovered = new Set<string>();
   const exhausted: { unit: string; machine: string }[] = [];
+  const observeSince = ({ assignment, state }: Copy, condition: 'up' | 'failed'): number => {
+    const of = `${assignment.machine} ${assignment.modRevision} ${state.invocationId ?? ''}`;
+    const seen = before?.get(assignment.unit);
+    const isSame = seen?.condition === condition && seen.of === of;
+    const observation = isSame ? seen : { condition, of, since: now };
+    observedConditions.set(assignment.unit, observation);
+    return observation.since;
+  };
   for (const name of model.failing) {
     const reschedule = model.specs.get(name)?.requirements.reschedule ?? null;
     const copy = currentCopy(model, name);
-    if (reschedule === null || copy === null) continue;
+    if (copy === null) continue;
     const { assignment, state } = copy;
-    const condition = observedIn(state);
     const failures = storedFailuresOf(model, name);
-    if (condition === null || (condition === 'up' && failures === null)) continue;
-    const of = `${assignment.machine} ${assignment.modRevision} ${state.invocationId ?? ''}`;
-    const seen = before?.get(name);
-    const isSame = seen?.condition === condition && seen.of === of;
-    const observation = isSame ? seen : { condition, of, since: now };
-    observedConditions.set(name, observation);
+    if (failures !== null && isFailoverHistory(failures)) {
+      if (cannotExecuteProgram(state) && hasUntriedMachine(model, assignment, failures.machines)) {
+        moves.set(name, missingProgramMoveOf(model, copy, failures));
+        continue;
+      }
+      if (isActive(state) || hasProgramEnded(state)) {
+        if (!isActive(state) || timer.isDue(observeSince(copy, 'up') + hasRunAfterMs))
+          recovered.add(name);
+        continue;
+      }
+    }
+    const condition = observedIn(state);
+    if (reschedule === null || condition === null) continue;
+    if (condition === 'up' && failures === null) continue;
+    const since = observeSince(copy, condition);
     const attempts = failures?.attempts ?? 0;
     if (condition === 'failed' && attempts >= reschedule.limit) {
       exhausted.push({ unit: name, machine: assignment.machine });
       continue;
     }
     const ms = condition === 'up' ? reschedule.resetMs : rescheduleDelayMs(reschedule, attempts);
-    if (!timer.isDue(observation.since + ms)) continue;
+    if (!timer.isDue(since + ms)) continue;
     if (condition === 'up') recovered.add(name);
     else moves.set(name, failedMoveOf(copy, reschedule, failures));
   }
@@ -66,6 +89,7 @@ export function planReschedules(
 
 /** Whether `planReschedules` has something to do for the unit, now or later. */
 export function needsRescheduleDecision(model: Model, name: string): boolean {
+  if (isFailoverHistory(storedFailuresOf(model, name))) return true;
   if (model.specs.get(name)?.requirements.reschedule == null) return false;
   const copy = currentCopy(model, name);
   const condition = copy && observedIn(copy.state);
@@ -127,6 +151,25 @@ function observedIn(state: UnitState): RescheduleObservation['condition'] | null
   return result === 'success' ? 'up' : null;
 }
 
+/** Whether the program of a copy that is not active was executed, with whatever result. */
+function hasProgramEnded(state: UnitState): boolean {
+  if (state.exit !== undefined) return !cannotExecuteProgram(state);
+  return isDown(state) && state.result === 'success';
+}
+
+function missingProgramMoveOf(
+  { snapshot }: Model,
+  { assignment: { machine }, state }: Copy,
+  failures: RescheduleHistory,
+): DueReschedule {
+  const program = missingProgramOf(snapshot, state) ?? 'its program';
+  return {
+    machine,
+    reason: `${machine} could not execute ${program} after a failover`,
+    failures: { ...failures, machines: [...failures.machines, machine] },
+  };
+}
+
 function failedMoveOf(
   { unit, assignment: { machine }, state }: Copy,
   reschedule: ReschedulePolicy,
@@ -134,7 +177,7 @@ function failedMoveOf(
 ): DueReschedule {
   const attempts = (failures?.attempts ?? 0) + 1;
   const others = (failures?.machines ?? []).filter((each) => each !== machine);
-  const machines = [...others, machine].slice(-maxMachines);
+  const machines = [...others, machine].slice(-maxFailedMachines);
   const of = reschedule.limit === Infinity ? '' : ` of ${reschedule.limit}`;
   return {
     machine,

@@ -1,4 +1,4 @@
-import { getOrCreate } from '@muster/core';
+import { isFailoverHistory, getOrCreate } from '@muster/core';
 import type { Assignment } from '@muster/core';
 import {
   hasFailedOn,
@@ -320,6 +320,7 @@ function unplacedFailureOf(
   const unit = users.find((name) => {
     const placement = placements.get(name);
     if (placement?.failures === undefined || !lacksMachine(model, name)) return false;
+    if (isFailoverHistory(placement.failures)) return false;
     return placement.machines.length > 0 || placement.modRevision > setAt;
   });
   if (unit === undefined) return null;

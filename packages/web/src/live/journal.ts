@@ -24,19 +24,16 @@ export async function* readJournal(
 const queue = new Mutex();
 
 /**
- * Returns the last journal line that the unit itself wrote, or null. These requests are serialized,
+ * Returns the last three journal lines that the unit itself wrote. These requests are serialized,
  * so that the browser has connections left for the lists.
  */
-export function fetchLastLogLine(
-  source: JournalSource,
-  unwanted: AbortSignal,
-): Promise<string | null> {
+export function fetchLastLogLines(source: JournalSource, unwanted: AbortSignal): Promise<string[]> {
   return queue.run(async () => {
-    let last: string | null = null;
-    if (unwanted.aborted) return last;
+    const own: string[] = [];
+    if (unwanted.aborted) return own;
     for await (const lines of readJournal(source, 'lines=30', AbortSignal.timeout(10_000))) {
-      last = lines.findLast(({ isOwn, text }) => isOwn && text !== '')?.text ?? last;
+      for (const { isOwn, text } of lines) if (isOwn && text !== '') own.push(text);
     }
-    return last;
+    return own.slice(-3);
   });
 }

@@ -1,13 +1,15 @@
-import type { ProjectsBody } from '@muster/protocol';
+import { concernsProject } from '@muster/core/browser';
+import type { ClusterProblemsBody, ProjectsBody } from '@muster/protocol';
 import type { Cluster, Copy } from './cluster.ts';
-import { worseStatus } from './status.ts';
-import type { DisplayStatus } from './status.ts';
+import { isProblemStatus, worseStatus } from './status.ts';
+import type { DisplayStatus, Route } from './status.ts';
 import { formatNumber, joinWithDots } from './text.ts';
 
 export type Project = ProjectsBody['projects'][number];
 
 interface ProjectHealth {
   readonly copies: readonly Copy[];
+  readonly problems: ClusterProblemsBody['causes'];
   readonly status: DisplayStatus;
   /** The outcome of the current revision, such as `deployed` or `failed`. */
   readonly outcome: string;
@@ -17,15 +19,29 @@ interface ProjectHealth {
 
 const statusByState = { done: 'idle', rolling: 'changing', stuck: 'failed' } as const;
 
-export function projectHealth({ units }: Cluster, project: Project): ProjectHealth {
+export function projectHealth(
+  { units, answers }: Cluster,
+  project: Project,
+  routes: readonly Route[],
+): ProjectHealth {
   const own = [...units.values()].filter(({ body }) => body.project === project.project);
   const copies = own.flatMap((unit) => unit.copies);
   const wanted = copies.filter(({ status }) => status !== 'idle');
   const up = wanted.filter(({ status }) => status === 'up').length;
   const stuck = project.stuckAt?.code === 'failed' ? 'failed' : 'stuck';
+  const parts = {
+    name: project.project,
+    units: new Set(own.map(({ body }) => body.name)),
+    hasRoutes: routes.some((route) => route.project === project.project),
+  };
+  const problems = answers.problems?.causes.filter((each) => concernsProject(each, parts)) ?? [];
+  const worst = copies
+    .map(({ status }) => status)
+    .reduce(worseStatus, statusByState[project.state]);
   return {
     copies,
-    status: copies.map(({ status }) => status).reduce(worseStatus, statusByState[project.state]),
+    problems,
+    status: problems.length > 0 && !isProblemStatus(worst) ? 'unhealthy' : worst,
     outcome: { done: 'deployed', rolling: 'deploying', stuck }[project.state],
     instances: `${formatNumber(up)} of ${formatNumber(wanted.length)} instances up`,
   };

@@ -82,12 +82,17 @@ export const statusByProxyState = {
 } as const satisfies Record<RoutesBody['proxies'][number]['state'], DisplayStatus>;
 
 /** Returns a route's status. It is `failed` if requests fail and will not recover on their own. */
-export function statusOfRoute(route: Route, proxies: RoutesBody['proxies']): DisplayStatus {
+export function statusOfRoute(
+  route: Route,
+  proxies: RoutesBody['proxies'],
+  problemKeys: ReadonlySet<string>,
+): DisplayStatus {
   const { up, wanted, servedBy, certificate } = route;
   if (wanted === 0) return 'idle';
   const hasProxy = proxies.some(({ state }) => state === 'up' || state === 'away');
   if (!hasProxy || certificate?.state === 'expired') return 'failed';
   if (certificate?.state === 'missing') return certificate.order?.problem ? 'failed' : 'pending';
+  if (problemKeys.has(`route-failing ${route.host}${route.path}`)) return 'unhealthy';
   if (up === 0) return 'pending';
   return up < wanted || servedBy.length < proxies.length ? 'changing' : 'up';
 }

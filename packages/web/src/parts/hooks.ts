@@ -1,5 +1,6 @@
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
+import type { RoutesBody } from '@muster/protocol';
 import type { EventLog } from '../live/event-log.ts';
 import { messageOf, requestJson } from '../live/requests.ts';
 import type { UserPermissions } from '../live/requests.ts';
@@ -47,6 +48,17 @@ export function usePolling<T>(
 /** Like `usePolling`, for a GET request. */
 export function usePolledJson<T>(path: string, key: string, everyMs: number) {
   return usePolling(() => requestJson<T>(path), key, everyMs);
+}
+
+const noRoutes: RoutesBody['routes'] = [];
+
+/** Polls the routes only while a proxy has a problem, to tell which projects that affects. */
+export function useRoutesDuringProxyProblem(): RoutesBody['routes'] {
+  const { problems } = usePage().cluster.answers;
+  const isNeeded = problems?.causes.some(({ code }) => code.startsWith('proxy-')) === true;
+  const read = async () =>
+    isNeeded ? (await requestJson<RoutesBody>('v1/routes')).routes : noRoutes;
+  return usePolling(read, String(isNeeded), 15_000).value ?? noRoutes;
 }
 
 export function useRightsOnUnit(unit: string | undefined): UserPermissions {

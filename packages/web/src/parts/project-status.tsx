@@ -6,16 +6,26 @@ import { problemsFirst } from '../model/status.ts';
 import { isTemplate } from '../model/text.ts';
 import { ShowMoreList } from './controls.tsx';
 import { RowLink } from './copy-row.tsx';
-import { usePage, usePolledJson, useRightsOnProject } from './hooks.ts';
+import {
+  usePage,
+  usePolledJson,
+  useRightsOnProject,
+  useRoutesDuringProxyProblem,
+} from './hooks.ts';
 import { ErrorMessage, LinkedText, Text } from './text.tsx';
 import { projectHref } from './url-hash.ts';
 
 /** The projects on the front page, those with problems first. */
 export function ProjectList() {
   const { cluster } = usePage();
+  const routes = useRoutesDuringProxyProblem();
   const rows = useMemo(
-    () => cluster.answers.projects.map((each) => ({ ...each, ...projectHealth(cluster, each) })),
-    [cluster],
+    () =>
+      cluster.answers.projects.map((each) => ({
+        ...each,
+        ...projectHealth(cluster, each, routes),
+      })),
+    [cluster, routes],
   );
   if (rows.length === 0) return null;
   return (

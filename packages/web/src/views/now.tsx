@@ -1,7 +1,7 @@
 import { useMemo } from 'preact/hooks';
 import { shortList, describeQuorum } from '@muster/core/browser';
 import type { ClusterProblemsBody } from '@muster/protocol';
-import { fetchLastLogLine } from '../live/journal.ts';
+import { fetchLastLogLines } from '../live/journal.ts';
 import type { Cluster } from '../model/cluster.ts';
 import { epochMinuteOf, groupEventsIntoLines } from '../model/events.ts';
 import type { DisplayStatus } from '../model/status.ts';
@@ -74,6 +74,8 @@ const marks: Readonly<Record<string, DisplayStatus>> = {
 
 function ProblemCard({ problem }: { problem: ClusterProblem }) {
   const { code, title, why, remedy, since, example, project } = problem;
+  const { projects } = usePage().cluster.answers;
+  const isDeploying = projects.some((each) => each.project === project && each.state !== 'done');
   const rights = useRightsOnUnit(example?.unit);
   return (
     <article data-row>
@@ -83,30 +85,34 @@ function ProblemCard({ problem }: { problem: ClusterProblem }) {
         {since !== null && <AgeSuffix since={since} />}
       </h3>
       <Remark as="p" of={why} />
-      {project && <RolloutProgress project={project} everyMs={15_000} />}
+      {project && isDeploying && <RolloutProgress project={project} everyMs={15_000} />}
       {remedy && (
         <p class="quiet">
           <Text of={remedy} />
         </p>
       )}
-      {!project && example && rights.canInspect && <LastLine of={example} />}
+      {!project && example && rights.canInspect && <LastLines of={example} />}
       {project && <a href={projectHref(project)}>Open the project</a>}
     </article>
   );
 }
 
-function LastLine({
+function LastLines({
   of: { unit, machine, since },
 }: {
   of: NonNullable<ClusterProblem['example']>;
 }) {
-  const read = (unwanted: AbortSignal) => fetchLastLogLine({ unit, machine }, unwanted);
-  const { value } = usePolling(read, `${unit} ${machine} ${since}`, 60_000);
-  return value ? (
-    <samp>
-      <Text of={value} limit={240} />
-    </samp>
-  ) : null;
+  const read = (unwanted: AbortSignal) => fetchLastLogLines({ unit, machine }, unwanted);
+  const { value = [] } = usePolling(read, `${unit} ${machine} ${since}`, 60_000);
+  return (
+    <>
+      {value.map((line) => (
+        <samp>
+          <Text of={line} limit={240} />
+        </samp>
+      ))}
+    </>
+  );
 }
 
 function UnderWay() {

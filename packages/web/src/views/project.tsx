@@ -5,7 +5,7 @@ import { problemsFirst } from '../model/status.ts';
 import { joinWithDots, naturalOrder } from '../model/text.ts';
 import { SearchField } from '../parts/controls.tsx';
 import { CopyList } from '../parts/copy-row.tsx';
-import { usePage, useRightsOnProject } from '../parts/hooks.ts';
+import { usePage, useRightsOnProject, useRoutesDuringProxyProblem } from '../parts/hooks.ts';
 import { JournalViewer } from '../parts/journal.tsx';
 import { RolloutProgress } from '../parts/project-status.tsx';
 import { RevisionList } from '../parts/revisions.tsx';
@@ -23,7 +23,11 @@ function ProjectDetails({ of }: { of: Project }) {
   const { project, number, state } = of;
   const { cluster } = usePage();
   const { canInspect } = useRightsOnProject(project);
-  const { copies, outcome, instances } = useMemo(() => projectHealth(cluster, of), [cluster]);
+  const routes = useRoutesDuringProxyProblem();
+  const { copies, problems, outcome, instances } = useMemo(
+    () => projectHealth(cluster, of, routes),
+    [cluster, routes],
+  );
   const sorted = copies.toSorted((a, b) => problemsFirst(a, b) || naturalOrder(a.unit, b.unit));
   return (
     <>
@@ -31,6 +35,11 @@ function ProjectDetails({ of }: { of: Project }) {
       <p class="lead" aria-live="polite">
         <Text of={joinWithDots(`revision ${number}: ${outcome}`, instances, revisionSource(of))} />
       </p>
+      {problems.slice(0, 3).map(({ key, title }) => (
+        <p key={key} class="problem">
+          <LinkedText of={title} />
+        </p>
+      ))}
       {state !== 'done' && (
         <section class={`rollout ${state}`}>
           <LinkedText of={of.why ?? ''} />

@@ -37,6 +37,7 @@ export function RoutesView() {
 }
 
 function AllRoutes() {
+  const problemKeys = new Set(usePage().cluster.answers.problems?.causes.map(({ key }) => key));
   // Remember the last response, so that it stays visible when a request fails.
   const last = useRef<RoutesBody>();
   const { value = last.current, problem } = usePolledJson<RoutesBody>('v1/routes', '', everyMs);
@@ -46,7 +47,7 @@ function AllRoutes() {
   const words = splitSearchWords(getUrlParam('q'));
   const found = routes
     .filter(({ name, units }) => containsAllWords(`${name} ${units.join(' ')}`, words))
-    .map((route) => ({ route, status: statusOfRoute(route, proxies) }))
+    .map((route) => ({ route, status: statusOfRoute(route, proxies, problemKeys) }))
     .sort(problemsFirst);
   return (
     <>

@@ -55,6 +55,7 @@ test('a stuck rollout is one problem with its failed unit, and a drain is none',
     '      203/EXEC: its program cannot be run',
     '      The rollout of shop is stuck at revision 1.',
     '      Read its log: musterctl journal --machine aaaaaaaa shop.service',
+    expect.stringMatching(/Check that \/\S+ is installed .* musterctl start shop.service$/),
     '      Apply a correction.',
   ]);
 });

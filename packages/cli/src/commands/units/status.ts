@@ -25,6 +25,7 @@ import { withMachineLabels } from '../../output/machine-label.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
+import { fetchProblemLogs } from '../../progress/problem-logs.ts';
 import type { ProjectStatus } from '../../projects/project-status.ts';
 import { unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
 import { fetchUnitsIncludingKept, selectUnits } from '../../units/select-units.ts';
@@ -82,12 +83,13 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
     });
   } else {
     const updates = await client.updates().catch(nullIfUnsupported);
+    const logs = await fetchProblemLogs(client, problems?.causes ?? []);
     const lines = [
       ...clusterStatusLines(cluster, problems?.votes),
       ...rollouts.map(unfinishedRolloutLine),
       ...(updates === null ? [] : rebootStatusLines(updates)),
       ...dataBackupLines(dataBackups, Date.now()),
-      ...(problems === null ? [] : clusterProblemLines(problems)),
+      ...(problems === null ? [] : clusterProblemLines(problems, logs)),
     ];
     terminal.print(lines.join('\n'));
   }
