@@ -157,6 +157,7 @@ test('a project whose instances are up is not green beside its problem', async (
   await page.locator('.routes .unhealthy').waitFor();
   await go(page, '#/');
   routed.load(0);
+  await page.reload();
   await sees(page, 'h1', 'All is well.');
   expect(await mark.count()).toBe(0);
   routed.load(0, { problem: 'no room' });
