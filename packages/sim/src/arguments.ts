@@ -28,6 +28,7 @@ const usualMinutes: Partial<Record<Scenario, string>> = {
   'blue-green': '0.5',
   rollouts: '0.5',
   restores: '0.5',
+  data: '1',
 };
 
 export const usage = `npm run sim -- [--seeds N] [--first S] [--minutes M] [--faults KIND,… | --without KIND,…]

@@ -12,6 +12,7 @@ import { MoveChecker } from './checks/move-checker.ts';
 import type { Violation } from './checks/invariants.ts';
 import { sendRequest } from './client.ts';
 import { injectFault } from './faults/faults.ts';
+import { DataSimulation } from './data/simulation.ts';
 import { RestoresSimulation } from './restores/simulation.ts';
 import { RoutesSimulation } from './routes/simulation.ts';
 import { FilesSimulation } from './files/simulation.ts';
@@ -48,6 +49,7 @@ const rebootMs = 2_000;
 /** Runs one seed. The same seed, minutes and faults give the same trace. */
 export async function simulate(options: SimulationOptions): Promise<Outcome> {
   const { scenario = 'all' } = options;
+  if (scenario === 'data') return await new DataSimulation(options).run();
   if (scenario === 'restores') return await new RestoresSimulation(options).run();
   if (scenario === 'routes' || scenario === 'blue-green' || scenario === 'rollouts')
     return await new RoutesSimulation(options).run();
@@ -63,7 +65,10 @@ function describe(world: World, unit: string, assignment: Assignment): string {
 }
 
 type CommonOptions = SimulationOptions & {
-  readonly scenario: Exclude<Scenario, 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'>;
+  readonly scenario: Exclude<
+    Scenario,
+    'data' | 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'
+  >;
 };
 
 class Simulation {

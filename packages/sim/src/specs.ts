@@ -212,6 +212,7 @@ export const scenarios = [
   'projects',
   'files',
   'restores',
+  'data',
   'routes',
   'blue-green',
   'rollouts',

@@ -78,6 +78,11 @@ export const invariants = {
   K2: 'a unit has got a second copy after a restore',
   K3: 'MUSTER_EPOCH has not risen across a restore',
   K4: 'the hold does not end, or the backup does not win when all kept units are released',
+  /** Each request for a restore allows one start on the snapshot's data. */
+  N1: 'a unit has started on partial, missing or outdated data',
+  N2: 'a unit runs on both machines of a move or restore',
+  N3: 'a move or restore has deleted data',
+  N4: 'a move or restore neither ends with a running unit, nor is listed as a problem',
   /** A job with `Once=yes` runs once for each content, and once more for each requested restart. */
   O1: 'a job with Once=yes has run again without a restart',
   /** The leader's incremental plan equals a plan that is computed from scratch. */

@@ -1,0 +1,137 @@
+import type { DataMachines } from '@muster/api';
+import type { Clock } from '@muster/core';
+import { ContactLostError, LockRefusedError } from '@muster/data';
+import type { DataScript, DataSteps } from '@muster/data';
+import type { MemoryMachine } from '../in-memory/cluster.ts';
+import type { Random } from '../random.ts';
+import type { Say } from '../trace.ts';
+import { dataPath, dataUnit, Disk } from './disk.ts';
+
+export const snapshotId = 'a'.repeat(64);
+/** The only snapshot has the database's first row. */
+export const snapshotRows = [0];
+
+/** A machine with its disk, and with the lock that moves and restores take. */
+export class DataMachine {
+  readonly machine: MemoryMachine;
+  readonly disk = new Disk();
+  /** Changes when musterd ends, which breaks its connections. Null while it does not run. */
+  process: object | null = {};
+  lockHolder: { readonly isConnected: boolean } | null = null;
+  isUnitRunning = false;
+
+  constructor(machine: MemoryMachine) {
+    this.machine = machine;
+  }
+}
+
+export interface DataWorld {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly say: Say;
+  readonly method: 'dump' | 'stopped';
+  readonly machines: readonly DataMachine[];
+}
+
+interface Connection {
+  readonly to: DataMachine;
+  readonly script: DataScript;
+  readonly id: string;
+  readonly signal: AbortSignal;
+}
+
+/** Runs steps on a `Disk`. A step whose connection breaks may or may not have taken effect. */
+class SimulatedSteps implements DataSteps {
+  readonly #world: DataWorld;
+  readonly #connection: Connection;
+  readonly #process: object | null;
+
+  constructor(world: DataWorld, connection: Connection) {
+    this.#world = world;
+    this.#connection = connection;
+    this.#process = connection.to.process;
+  }
+
+  get isConnected(): boolean {
+    const { to, signal } = this.#connection;
+    return to.process !== null && to.process === this.#process && !signal.aborted;
+  }
+
+  async lock(): Promise<() => void> {
+    const { to } = this.#connection;
+    await this.#takeTime();
+    if (to.lockHolder?.isConnected) throw new LockRefusedError('another operation is under way');
+    to.lockHolder = this;
+    return () => {
+      if (to.lockHolder === this) to.lockHolder = null;
+    };
+  }
+
+  async run(step: string, _args: readonly string[], signal?: AbortSignal): Promise<string> {
+    const { to, script } = this.#connection;
+    const action = this.#actions()[step];
+    if (action === undefined) throw new Error(`the simulation lacks the step ${step}`);
+    await this.#takeTime(signal);
+    this.#world.say(to.machine.id, `${script}: ${step}`);
+    const output = await action();
+    await this.#takeTime(signal);
+    return typeof output === 'string' ? output : '';
+  }
+
+  async copyTo(target: this, _path: string, { signal }: { signal: AbortSignal }): Promise<void> {
+    const [from, to] = [this.#connection.to, target.#connection.to];
+    await target.#takeTime(signal);
+    to.disk.beginCopy();
+    await this.#takeTime(signal);
+    const { live } = from.disk;
+    const copy = live && { ...live, isComplete: live.isComplete && !from.isUnitRunning };
+    await target.#takeTime(signal);
+    to.disk.staged = copy;
+  }
+
+  #actions(): Record<string, () => unknown> {
+    const { to, script, id } = this.#connection;
+    const { method } = this.#world;
+    const { systemd } = to.machine;
+    const release = () => systemd.script(dataUnit, { isConditionMet: true });
+    if (script === 'command') return { '/bin/load': () => to.disk.loadDump() };
+    if (script === 'move') return { ...to.disk.moveSteps(id), release };
+    const tags = ['series=1', `method=${method}`, 'kib=1'];
+    const snapshot = {
+      id: snapshotId,
+      time: '2027-01-01',
+      hostname: 'sim',
+      paths: [dataPath],
+      tags,
+    };
+    return {
+      ...to.disk.restoreSteps({ rows: snapshotRows, isComplete: method !== 'dump' }),
+      snapshots: () => JSON.stringify([snapshot]),
+      guard: async () => {
+        systemd.script(dataUnit, { isConditionMet: false });
+        if (to.isUnitRunning) systemd.stopByHost(dataUnit);
+        while (to.isUnitRunning) await this.#takeTime();
+      },
+      release,
+    };
+  }
+
+  async #takeTime(canceled?: AbortSignal): Promise<void> {
+    const { clock, random } = this.#world;
+    await clock.sleep(random.spread(20, 400), this.#connection.signal);
+    canceled?.throwIfAborted();
+    if (!this.isConnected)
+      throw new ContactLostError(`${this.#connection.to.machine.id} does not answer`);
+  }
+}
+
+export function simulatedDataMachines(world: DataWorld): DataMachines {
+  return {
+    stopRuns: () => Promise.resolve({ stopped: [], failed: [] }),
+    steps: (place, script, id, signal) => {
+      const to = world.machines.find(({ machine }) => machine.id === place.machine);
+      if (to === undefined) throw new Error(`there is no machine ${place.machine}`);
+      return new SimulatedSteps(world, { to, script, id, signal });
+    },
+  };
+}
