@@ -149,7 +149,10 @@ export interface Round {
 export interface PlanOptions {
   readonly machines: number;
   readonly minutes: number;
-  readonly scenario: Exclude<Scenario, 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'>;
+  readonly scenario: Exclude<
+    Scenario,
+    'data' | 'files' | 'restores' | 'routes' | 'blue-green' | 'rollouts'
+  >;
   /** The units without those of `shop`. */
   readonly repertoire: Repertoire;
   readonly shop: Shop;

@@ -44,7 +44,7 @@ import {
   findMissingRouteCerts,
   findProxiesWithoutMusterd,
   findProxyProblems,
-  findRefusedProxyCredentials,
+  findSecretsRejectedByProxies,
   findUnreachableCopies,
   findWrongIssuerRouteCerts,
 } from './route-problems.ts';
@@ -140,7 +140,7 @@ const finders = {
   'proxy-unattended': findProxiesWithoutMusterd,
   'proxy-problem': findProxyProblems,
   'proxy-cannot-connect': findUnreachableCopies,
-  'proxy-refuses': findRefusedProxyCredentials,
+  'proxy-refuses': findSecretsRejectedByProxies,
   'route-failing': findFailingRoutes,
   'route-certificate-missing': findMissingRouteCerts,
   'route-certificate-wrong-ca': findWrongIssuerRouteCerts,

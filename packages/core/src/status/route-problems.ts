@@ -102,7 +102,7 @@ export const findFailingRoutes: ProblemFinder = (evidence) => {
   });
 };
 
-export const findRefusedProxyCredentials: ProblemFinder = (evidence) => {
+export const findSecretsRejectedByProxies: ProblemFinder = (evidence) => {
   const all = statusOf(evidence).proxies.flatMap(({ machine, refused }) =>
     refused.map((each) => ({ ...each, machine })),
   );

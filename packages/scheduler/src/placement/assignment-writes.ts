@@ -161,7 +161,7 @@ export function placementOf(
 interface PlacementContent {
   readonly machines: Placement['machines'];
   readonly failures: RescheduleHistory | null;
-  /** The file that a unit without a machine comes back with. See `Placement.hash`. */
+  /** The hash of the file that an unplaced unit gets when it is placed. See `Placement.hash`. */
   readonly hash?: string | undefined;
 }
 
