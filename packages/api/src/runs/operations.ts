@@ -25,6 +25,8 @@ import { serveRunChannel } from './serve-run.ts';
 
 /** Limits the command in an audit line, because journald splits long lines. */
 const maxAuditedLength = 8000;
+/** The end of a longer command is logged too, because the arguments of a script follow its text. */
+const auditedEndLength = 1000;
 const maxProgramLength = 200;
 
 const frames = {
@@ -136,7 +138,11 @@ function auditFields({ id, unit, work, attachOnly }: ExecRequest): object {
   const text = JSON.stringify(work.words);
   return text.length <= maxAuditedLength
     ? { ...fields, command: work.words }
-    : { ...fields, commandBegins: text.slice(0, maxAuditedLength) };
+    : {
+        ...fields,
+        commandBegins: text.slice(0, maxAuditedLength),
+        commandEnds: text.slice(-auditedEndLength),
+      };
 }
 
 /** Returns only the program's name, because readers see it and the rest may contain secrets. */

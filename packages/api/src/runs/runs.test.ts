@@ -50,6 +50,18 @@ test('a stop overtakes input that is blocked, and that input never looks complet
   expect(cluster.runner.calls).not.toContain('endInput');
 });
 
+test('the audit log has the arguments that follow a long script', async () => {
+  const run = await start(['cat', '#'.repeat(15_000), 'set-aside', '/var/lib/db']);
+  run.endInput();
+  await run.result;
+  expect(cluster.audit).toContainEqual(
+    expect.objectContaining({
+      commandBegins: expect.stringContaining('["cat","#'),
+      commandEnds: expect.stringContaining('#","set-aside","/var/lib/db"]'),
+    }),
+  );
+});
+
 test('a run is in the audit log while it lasts, and ends with its certificate', async () => {
   const run = await start(['cat', '-']);
   expect(cluster.audit).toContainEqual(
