@@ -20,7 +20,10 @@ const writers: Record<string, (context: TermContext) => Promise<unknown>> = {
   'surge copies': (context) => new SurgeController(context).write([surge]),
   reboots: (context) => {
     const { cluster } = new Scene().task('waiting');
-    return new RebootCoordinator(context).step(() => buildModel(cluster.snapshot(), new Map()));
+    return new RebootCoordinator(context).step(
+      () => buildModel(cluster.snapshot(), new Map()),
+      new Set(),
+    );
   },
   moves: (context) => writeMoves(context, { moves: [], maintenance: [] }, 1),
   addresses: (context) => writeAddresses(context, [{ unit: 'a.service', put: [], remove: ['m1'] }]),
