@@ -1,6 +1,7 @@
 import { errorCodeOf, escapeControls } from '@muster/core';
 import type { DataOperationBody, DataOperationsBody } from '@muster/protocol';
 import { CommandFailedError, InterruptedError } from '../args/errors.ts';
+import { isUnavailableError } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { pollOperationOrThrow, waitStatusPrinter } from '../progress/poll-operation.ts';
 import { progressText, unfinishedText } from './outcome.ts';
@@ -45,6 +46,7 @@ export async function followOperation(
     });
   let isInterrupted = false;
   const { revision } = await follow().catch(async (error: unknown) => {
+    if (isUnavailableError(error)) terminal.printError(`warning: ${goesOn}`);
     if (!(error instanceof InterruptedError)) throw error;
     isInterrupted = true;
     await client.cancelDataOperation(request.unit).catch((refusal: unknown) => {

@@ -73,6 +73,7 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     const { host } = this;
     const { unit, to } = this.state;
     const machines = { source: await this.machine(this.#from), target: await this.machine(to) };
+    if (this.state.phase === 'stopped') await this.#awaitEarlierStop();
     await this.countAttempt();
     const { directories } = await this.#copyWhileRunning(machines);
     const unchangedSince = await this.#stopUnits(directories);
@@ -90,6 +91,15 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     await host.save({ phase: 'stopped' });
     const why = failure ?? 'its units or machines have changed';
     throw new CommandFailedError(escapeControls(`${unit} has not moved: ${why}`));
+  }
+
+  /** An interrupted attempt may still be stopping units, and the plan refuses units that are changing. */
+  async #awaitEarlierStop(): Promise<void> {
+    const { cluster } = this.host;
+    for (const name of this.state.units) {
+      if ((await cluster.unit(name))?.desiredState === 'loaded')
+        await cluster.awaitUnits([name], 'loaded', 0);
+    }
   }
 
   async #copyWhileRunning(machines: Machines): Promise<DataMovePlanBody> {

@@ -1,0 +1,111 @@
+import { createApiClient } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { recordVersion } from '@muster/core';
+import { ApiFixture, here } from '../testing/fixture.ts';
+import { destroyUnits } from '../units/destroy-units.ts';
+import { ClaimedOperation } from './claimed-operation.ts';
+
+const [other, third] = ['b'.repeat(32), 'c'.repeat(32)];
+const db = 'db.service';
+const path = `/v1/units/${db}/data-operation`;
+let api: ApiFixture;
+let client: ApiClient;
+
+const caughtUp = () => client.movesAfter(api.cluster.store.revision - 1);
+
+async function move(machine = other) {
+  await caughtUp();
+  const { text } = await api.request('POST', path, { body: { kind: 'move', machine } });
+  await caughtUp();
+  return JSON.parse(text);
+}
+
+/** Claims the record as a task of a leader does. */
+async function claim(): Promise<ClaimedOperation> {
+  const view = await api.cluster.units.cluster();
+  const record = view.snapshot().dataOperations.get(db);
+  if (record === undefined) throw new Error('no operation is stored');
+  const operation = new ClaimedOperation(api.cluster.units, view, record);
+  await operation.save({});
+  return operation;
+}
+
+beforeEach(async () => {
+  api = await ApiFixture.open();
+  client = createApiClient({ endpoint: `unix:${api.socketPath}` });
+  for (const id of [here, other])
+    api.cluster.addMachine(id, null, {
+      apiUrl: 'http://127.0.0.1:1',
+      recordVersion,
+      bootId: 'boot',
+    });
+  const file = '[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\nSticky=yes\n';
+  await client.writeUnits([{ name: db, desiredState: 'launched', file }]);
+  api.cluster.report(await api.cluster.assign(db, here));
+});
+afterEach(() => api.close());
+
+test('the same request gets the operation that is under way, and others are refused', async () => {
+  const { operation } = await move();
+  expect(operation).toMatchObject({ from: here, to: other, phase: 'copying', result: null });
+  expect((await move()).operation).toEqual(operation);
+  expect((await move(here)).error.code).toBe('not-now');
+  await expect(client.dataMovePlan(db, other)).rejects.toThrow('unfinished');
+  await expect(client.moveUnit(db, other, { leaveData: true })).rejects.toThrow('unfinished');
+});
+
+test.each([
+  ['older-version', 20],
+  ['machine-unreachable', recordVersion],
+])('%s tells musterctl to do the work itself', async (code, version) => {
+  api.cluster.addMachine(third, null, { recordVersion: version, bootId: 'boot' });
+  expect((await move(third)).error.code).toBe(code);
+  expect(await client.dataOperations()).toEqual([]);
+});
+
+test.each([{}, { snapshot: '1a2b3c4d' }])('a restore needs a full id, and not %j', async (more) => {
+  const body = { kind: 'restore', machine: here, ...more };
+  expect((await api.request('POST', path, { body })).status).toBe(400);
+});
+
+test('a task that has not seen a cancellation yet cannot pass the point of no return', async () => {
+  await move();
+  const task = await claim();
+  await client.cancelDataOperation(db);
+  await expect(task.save({ phase: 'switching' })).rejects.toThrow('canceled');
+  expect(await client.dataOperations()).toMatchObject([{ phase: 'copying' }]);
+});
+
+test('after that point, only force ends the operation, and its task with it', async () => {
+  await move();
+  const task = await claim();
+  await task.save({ phase: 'switching' });
+  await expect(client.cancelDataOperation(db)).rejects.toThrow('too late');
+  await client.cancelDataOperation(db, true);
+  await expect(task.save({ phase: 'starting' })).rejects.toThrow('no longer has');
+});
+
+test('a delayed write of a former leader changes no unit', async () => {
+  await move();
+  const former = await claim();
+  const results = await former.write(async (units) => {
+    await claim();
+    return destroyUnits(units, [db], { by: 'root' });
+  });
+  expect(results).toMatchObject([{ result: 'conflict' }]);
+});
+
+test('a repeated move continues one that has failed halfway', async () => {
+  await move();
+  await (
+    await claim()
+  ).save({ phase: 'switching', launched: [db], result: 'failed', error: 'sesame' });
+  const { text } = await api.request('GET', '/v1/causes');
+  expect(text).toContain('The move of db.service is unfinished');
+  expect(text).not.toContain('sesame');
+  expect((await move()).operation).toMatchObject({
+    phase: 'switching',
+    launched: [db],
+    result: null,
+  });
+});
