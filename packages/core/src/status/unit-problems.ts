@@ -67,7 +67,10 @@ export function conditionProblemFinder(
 
 function programRemedy(snapshot: ClusterSnapshot, state: UnitState): string {
   const program = missingProgramOf(snapshot, state) ?? 'the program';
-  return `Check that ${program} is installed and executable there, then: musterctl start ${state.unit}`;
+  const check = `Check that ${program} is installed and executable there`;
+  // The job of a timer has to stay loaded.
+  const isLaunched = snapshot.units.get(state.unit)?.desiredState === 'launched';
+  return isLaunched ? `${check}, then: musterctl start ${state.unit}` : `${check}.`;
 }
 
 function failureKind(copy: CopyStateWithCondition): string {
