@@ -42,7 +42,8 @@ const programFaults = {
   'copy-hangs': 25, // one copy answers no probe until it is restarted
   'database-away': 12, // all copies of a template answer 500
 } as const;
-export const faultKinds = { ...commonFaults, ...programFaults };
+/** `missing-program` is a power cut while other machines lack programs. It replaces half of them. */
+export const faultKinds = { ...commonFaults, ...programFaults, 'missing-program': 0 };
 export type FaultKind = keyof typeof faultKinds;
 
 export interface Fault {
@@ -168,6 +169,9 @@ const quietStartMs = 15_000;
 /** The same for the scenario `changes`. */
 const shortStartMs = 6_000;
 
+/** A machine that is away for this long loses its units. */
+const failoverMs = 40_000;
+
 /** Draws all faults and requests of a run. */
 export function drawRounds(random: Random, options: PlanOptions): Round[] {
   const rounds: Round[] = [];
@@ -235,13 +239,15 @@ function drawRound(
   const faultEveryMs = isDense ? 12_000 : random.spread(8_000, 120_000);
   const faults = drawTimes(random, faultEveryMs, ms).map((at): Fault => {
     const kind = random.weighted<FaultKind>(weights);
-    return {
+    const fault = {
       kind,
       at,
       ms: isDense ? random.between(2_000, 30_000) : durationOf(kind, random),
       machine: random.below(machines),
       seed: random.below(0x1_0000_0000),
     };
+    const lacksPrograms = scenario === 'all' && kind === 'power-cut' && fault.seed % 2 === 0;
+    return lacksPrograms ? { ...fault, kind: 'missing-program', ms: fault.ms + failoverMs } : fault;
   });
   const operations = drawTimes(random, isDense ? 3_000 : random.spread(5_000, 90_000), ms).map(
     (at) => drawOperation(random, at, { machines, repertoire, scenario }),

@@ -32,6 +32,8 @@ export class Checker {
   readonly startedByHost = new Map<string, number>();
   /** `machine/unit` that were assigned by a leader with a possibly outdated snapshot. */
   readonly #assignedFromOutdated = new Set<string>();
+  /** `machine/unit` whose program was missing while the unit could fail over. */
+  readonly lackedProgram = new Set<string>();
   readonly #lastJobs = new Map<string, LastJob>();
   /** `boot/unit` → revision of the newest assignment that the agent has carried out. */
   readonly #answered = new Map<string, number>();
@@ -289,9 +291,12 @@ export class Checker {
     });
   }
 
-  /** Whether the unit may have failed, and `Reschedule=on-failure` moves it. */
+  /** Whether the unit may have failed, and moves for `Reschedule=on-failure` or a missing program. */
   #mayHaveFailed(machine: string, unit: string, { hash }: Assignment): boolean {
-    const isRescheduled = this.#options.world.specOf(unit, hash)?.kind === 'rescheduled';
+    const spec = this.#options.world.specOf(unit, hash);
+    const isMovable = spec !== null && !spec.isSticky && !spec.isGlobal && !spec.isOnce;
+    const isRescheduled =
+      spec?.kind === 'rescheduled' || (isMovable && this.lackedProgram.has(`${machine}/${unit}`));
     return isRescheduled && this.up.get(machine)?.has(unit) !== true;
   }
 

@@ -148,6 +148,8 @@ function correctStates(
   if (world.specOf(unit, assignment.hash)?.isOnce === true) return ['inactive', 'failed'];
   const hasEnded = checker.isDownByItself(machine, unit);
   if (kind === 'oneshot') return hasEnded ? ['inactive', 'failed'] : [];
+  // A unit that could not leave a machine without its program stays failed there.
+  if (!hasEnded && checker.lackedProgram.has(`${machine}/${unit}`)) return ['active', 'failed'];
   // The agent starts such a unit again if it finds it inactive, but not if it has failed.
   if (kind === 'always') return hasEnded ? ['active', 'failed'] : ['active'];
   return hasEnded ? ['inactive', 'failed'] : ['active'];

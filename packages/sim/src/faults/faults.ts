@@ -90,6 +90,8 @@ function carryOut(fault: Fault, machine: SimMachine, scene: Scene): Revert {
       machine.powerOff();
       checker.rebooted(machine.id);
       return () => machine.powerOn();
+    case 'missing-program':
+      return cutPowerWithoutPrograms(fault, machine, scene);
     case 'shutdown':
     case 'soft-reboot':
       return shutDown(machine, fault.kind === 'soft-reboot', scene);
@@ -199,6 +201,29 @@ function injectFollowUp(
   const end = injectFault({ kind, at: 0, ms, machine, seed }, scene);
   scene.clock.after(ms, end);
   return end;
+}
+
+/** Cuts a machine's power while some of the others cannot execute its services. */
+function cutPowerWithoutPrograms(fault: Fault, lost: SimMachine, scene: Scene): Revert {
+  const { checker, machines, losses, world } = scene;
+  const random = new Random(fault.seed);
+  const services = [...(checker.up.get(lost.id)?.keys() ?? [])].sort().filter((unit) => {
+    const spec = world.specOf(unit, world.assignments.get(`${lost.id}/${unit}`)?.hash ?? '');
+    return (spec?.kind === 'service' || spec?.kind === 'always') && spec.check === null;
+  });
+  const lacking = machines.filter((machine) => machine !== lost && random.chance(0.5));
+  const reverts = lacking.flatMap(({ id, systemd }) =>
+    services.map((unit) => {
+      checker.lackedProgram.add(`${id}/${unit}`);
+      systemd.script(unit, { exitCode: 203, isOneshot: true, restart: null });
+      return () => systemd.script(unit, {});
+    }),
+  );
+  reverts.push(injectFault({ ...fault, kind: 'power-cut' }, scene));
+  losses.disturbed();
+  return () => {
+    for (const revert of reverts) revert();
+  };
 }
 
 const calm = {
