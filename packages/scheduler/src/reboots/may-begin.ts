@@ -43,9 +43,23 @@ export function rebootStartBlocker(
   if (snapshot.brake?.isOn === true) return 'the brake is on, as many machines are absent';
   return (
     osUpdateBlocker(context, reboot) ??
+    dataOperationBlocker(context, reboot) ??
     groupBlocker(context, reboot, others) ??
     clusterBlocker(context, reboot, others)
   );
+}
+
+/** The leader counts too, because it holds the locks, and the data of a move pass through it. */
+function dataOperationBlocker(
+  { model: { snapshot } }: RebootContext,
+  { id, task }: Reboot,
+): string | null {
+  if (task.isForced === true) return null;
+  for (const { kind, unit, from, to, result } of snapshot.dataOperations.values()) {
+    if (result === undefined && [from, to, snapshot.leader?.machine].includes(id))
+      return `it takes part in the ${kind} of the data of ${unit}`;
+  }
+  return null;
 }
 
 function groupBlocker(
