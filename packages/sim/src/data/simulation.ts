@@ -94,6 +94,7 @@ export class DataSimulation {
       seed: this.#options.seed,
       violation,
       trace,
+      // --shrink cannot leave out the faults of this scenario.
       faults: 0,
       digest: this.#trace.digest(),
       virtualMs: cluster.clock.monotonic(),
@@ -138,14 +139,16 @@ export class DataSimulation {
         backups.push(this.#cluster.store.backup());
     };
     await this.#request(request);
+    let isDisturbed = false;
     for (let faults = random.below(4); faults > 0; faults -= 1) {
       await this.#pass(random.between(0, 7_000));
       const operation = await this.#operation();
       if (operation === undefined || operation.result !== undefined) break;
       this.#count(`faults in a ${kind}: ${operation.phase}`);
+      isDisturbed = true;
       await this.#disturb(request);
     }
-    await this.#finish(request);
+    await this.#finish(request, isDisturbed);
     this.#cluster.onCommit = ignore;
     return backups;
   }
@@ -223,9 +226,13 @@ export class DataSimulation {
   }
 
   /** Waits for the end, and repeats the command once if `status` asks for that. */
-  async #finish(request: Request): Promise<void> {
+  async #finish(request: Request, isDisturbed: boolean): Promise<void> {
     let operation = await this.#awaitResult();
     this.#count(`${request.kind}: ${operation?.result}`);
+    if (!isDisturbed && operation?.result !== 'done')
+      this.#report('N4', 'it fails without a fault');
+    if (operation?.isCanceled && operation.phase !== 'over')
+      this.#report('N4', 'it was canceled, but not undone');
     if (operation?.phase !== 'over') {
       await this.#checkExplained();
       this.#count('repeated commands');
