@@ -13,7 +13,7 @@ readonly work_directory=/usr/lib/muster-setup
 absent_web_servers=()
 
 # Each argument has the words of one call of ufw.
-add_ufw_rules() {
+run_ufw() {
   local rule words
   for rule in "$@"; do
     read -ra words <<<"$rule"
@@ -194,7 +194,7 @@ run_step() {
   local step=$1
   shift
   case $step in
-    add-ufw-rules) add_ufw_rules "$@" ;;
+    ufw) run_ufw "$@" ;;
     prepare-upload) prepare_upload ;;
     upload) upload "$@" ;;
     install) install_packages "$@" ;;

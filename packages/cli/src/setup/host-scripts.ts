@@ -15,7 +15,7 @@ const inspectMinutes = {
 
 /** The steps of change-host.sh, with the minutes that each may take. */
 const changeMinutes = {
-  'add-ufw-rules': 10,
+  ufw: 10,
   'prepare-upload': 5,
   upload: 60,
   install: 60,

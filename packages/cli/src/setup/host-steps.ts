@@ -51,15 +51,9 @@ export async function installOn(
     });
 }
 
-export function addUfwRules(
-  host: Host,
-  commands: readonly string[],
-  step: StepReporter,
-): Promise<void> {
-  return host.change('add-ufw-rules', {
-    args: commands.map((command) => command.replace(/^ufw /, '')),
-    onLine: step(host, 'adding the rules to ufw'),
-  });
+export async function runUfw(host: Host, commands: readonly string[]): Promise<void> {
+  const args = commands.map((command) => command.replace(/^ufw /, ''));
+  if (args.length > 0) await host.change('ufw', { args });
 }
 
 export function initOn(host: Host, address: string, step: StepReporter): Promise<void> {

@@ -4,7 +4,7 @@ import { addressCandidates, chooseFirstServer, planHosts } from './plan.ts';
 import type { ClusterFacts, SetupWishes } from './plan.ts';
 import type { HostFacts, Role } from './probe.ts';
 import type { Host } from './ssh-host.ts';
-import { missingUfwCommands } from './ufw.ts';
+import { missingUfwCommands, proxyPortsWithoutRule } from './ufw.ts';
 import { planWarnings } from './warnings.ts';
 
 const idOf = (name: string): string => Buffer.from(name).toString('hex').padEnd(32, '0');
@@ -170,7 +170,7 @@ test('a dead server is named, and a new host takes its place once it is forgotte
   const [dead, forgotten] = [clusterOf('abc', 'ab'), clusterOf('abc', 'ab', 'c')];
   expect(warnings(hosts, dead)).toMatch(`machine forget ${idOf('c')}`);
   expect(steps(hosts, {}, forgotten)).toBe('server:null server:join');
-  expect(warnings(hosts, forgotten)).toBe('');
+  expect(warnings(hosts, forgotten)).not.toMatch('is down');
 });
 
 test('the plan warns of enabled web servers, equal host names, and members without a new package', () => {
@@ -222,4 +222,24 @@ test.each<[Role, string, string, 'problems' | 'warnings', string]>([
     warnings: [],
     [kind]: [expect.stringContaining(text)],
   });
+});
+
+test("a new host gets the cluster's packages, and a member that lacks one only a warning", () => {
+  const missing = ['restic'];
+  const hosts = [member('a', 'server', { missing }), fresh('d', { missing })];
+  const cluster = { ...clusterOf('a'), packages: missing };
+  expect(plan(hosts, {}, cluster)).toMatchObject([{ packages: [] }, { packages: missing }]);
+  expect(warnings(hosts, cluster)).toMatch(/^a lacks .* --install restic$/);
+  expect(warnings(hosts, clusterOf('a'))).toMatch('remembers no packages');
+});
+
+test.each([
+  ['ufw allow from 192.0.2.80 to any port 443', [80]],
+  ['ufw deny 80/tcp', [443]],
+  ['ufw allow 80,443/tcp', []],
+  ['ufw allow out 443', [80, 443]],
+  ['ufw allow 443/udp', [80, 443]],
+])('after "%s", setup would open the ports %j', (command, ports) => {
+  const host = fresh('a', { ufw: { commands: [command], hasIpv6: true } });
+  expect(plan([host]).flatMap(proxyPortsWithoutRule)).toEqual(ports);
 });

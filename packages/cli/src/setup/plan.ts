@@ -3,7 +3,7 @@ import { CommandFailedError } from '../args/errors.ts';
 import type { HostFacts, Member, Role } from './probe.ts';
 
 export interface SetupWishes {
-  /** The Debian packages of `--install`, and those that the cluster remembers. */
+  /** The Debian packages of `--install`. */
   readonly install: readonly string[];
   readonly role?: Role | undefined;
   readonly name?: string | undefined;

@@ -8,7 +8,6 @@ import { askYesOrNo, confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { formatTable } from '../output/table.ts';
 import {
-  addUfwRules,
   askServer,
   closePorts,
   deployProxy,
@@ -17,6 +16,7 @@ import {
   joinOn,
   readCluster,
   rememberPackages,
+  runUfw,
 } from './host-steps.ts';
 import type { StepReporter } from './host-steps.ts';
 import type { InstallationFiles } from './installation-files.ts';
@@ -28,7 +28,7 @@ import { probeHost } from './probe.ts';
 import type { HostFacts } from './probe.ts';
 import { saveDestinations, saveLogin } from './save-login.ts';
 import type { Host } from './ssh-host.ts';
-import { missingUfwCommands } from './ufw.ts';
+import { missingUfwCommands, proxyPortsWithoutRule, surplusUfwDeletions } from './ufw.ts';
 import { visitorWarnings } from './visitors.ts';
 import { planWarnings } from './warnings.ts';
 
@@ -87,7 +87,9 @@ export async function setUpHosts(
   saveDestinations(setup, present);
   const closed = await visitorWarnings(hosts);
   warn(context, closed);
-  context.terminal.print(closingLines(setup, isNetworkOpen && closed.length === 0).join('\n'));
+  const isPortTaken = hosts.some((host) => host.step === 'join' && host.takenPorts.length > 0);
+  const isReachable = isNetworkOpen && !isPortTaken && closed.length === 0;
+  context.terminal.print(closingLines(setup, isReachable).join('\n'));
 }
 
 async function prepare(
@@ -118,7 +120,7 @@ async function prepare(
   const install = [...cluster.packages, ...options.install];
   if (install.some((name) => !options.install.includes(name))) probed = await probeAll(install);
   const server = chooseFirstServer(probed, wishes);
-  const hosts = planHosts(probed, server, cluster, { ...wishes, install });
+  const hosts = planHosts(probed, server, cluster, wishes);
   const first = hosts[probed.indexOf(server)];
   if (first === undefined) throw new Error('the plan lacks the first server');
   const step: StepReporter = ({ destination: { shown } }, text) => {
@@ -174,9 +176,19 @@ async function confirmPlanAndOpenNetwork(setup: Setup) {
   }
   if (hosts.some((host) => changesOf(host, source).length > 0))
     await confirm(terminal, options, 'Make these changes?');
-  if (checked !== null) return checked;
-  await Promise.all(rules.map(({ host, commands }) => addUfwRules(host, commands, step)));
-  return check('nothing was changed but the rules of ufw');
+  if (checked !== null) {
+    const lacksRule = hosts.some((host) => proxyPortsWithoutRule(host).length > 0);
+    return { ...checked, isNetworkOpen: checked.isNetworkOpen && !lacksRule };
+  }
+  for (const { host } of rules) step(host, 'adding the rules to ufw');
+  await Promise.all(rules.map(({ host, commands }) => runUfw(host, commands)));
+  checked = await check('nothing was changed but the rules of ufw');
+  // Only now is it known which of the admitted addresses the cluster uses.
+  const chosen = machinesAt(setup, checked.address);
+  await Promise.all(
+    rules.map((plan) => runUfw(plan.host, surplusUfwDeletions(plan, plan.commands, chosen))),
+  );
+  return checked;
 }
 
 /** `--yes` is not enough, because ports may be closed on purpose. */
@@ -232,7 +244,10 @@ function changesOf(
   ];
 }
 
-function planLines({ hosts, first, source, newPackages }: Setup, address: string): string[] {
+function planLines(
+  { hosts, first, source, cluster, newPackages }: Setup,
+  address: string,
+): string[] {
   const rows = hosts.map((host) => {
     const changes = changesOf(host, source).join('; ') || 'none';
     return [host.shown, host.system, host.role, changes].map(escapeControls);
@@ -243,6 +258,11 @@ function planLines({ hosts, first, source, newPackages }: Setup, address: string
       ? `${verb} cluster at ${address}, with the firewall and the proxy:`
       : `The cluster of ${first.shown}:`,
     ...formatTable(['HOST', 'SYSTEM', 'ROLE', 'CHANGES'], rows, false),
+    ...(cluster.packages.length > 0 && hosts.some(({ member }) => member === null)
+      ? [
+          `New hosts get ${cluster.packages.join(', ')}, which "musterctl cluster set packages=" changes.`,
+        ]
+      : []),
     ...(newPackages.length > 0 ? [`Later hosts will get ${newPackages.join(', ')} too.`] : []),
   ];
 }

@@ -22,10 +22,31 @@ export function missingUfwCommands(host: HostPlan, machines: readonly MachineAdd
   const needed = new Set([
     ...others.map((address) => `ufw allow from ${address}`),
     ...ufwCommands({
-      proxyPorts: proxyPortsOf(host),
+      proxyPorts: proxyPortsWithoutRule(host),
       hasContainers: true,
       containerClients: others,
     }),
   ]);
   return [...needed].filter((command) => !ufw.commands.includes(command));
+}
+
+/** A port that a rule names stays as it is, because it may be closed or limited on purpose. */
+export function proxyPortsWithoutRule(host: HostPlan): number[] {
+  if (host.ufw === null) return [];
+  const words = host.ufw.commands
+    .filter((command) => !/ (?:route|out) |\budp\b/.test(command))
+    .flatMap((command) => command.replace('/tcp', '').split(/[ ,]/));
+  return proxyPortsOf(host).filter((port) => !words.includes(`${port}`));
+}
+
+/** Returns the commands that delete those of the added rules that the machines do not need. */
+export function surplusUfwDeletions(
+  host: HostPlan,
+  added: readonly string[],
+  machines: readonly MachineAddress[],
+): string[] {
+  const needed = missingUfwCommands(host, machines);
+  return added
+    .filter((command) => !needed.includes(command))
+    .map((command) => command.replace(' allow ', ' delete allow '));
 }

@@ -7,7 +7,6 @@ import { proxyPortsOf } from './plan.ts';
 /** Tries the ports of the proxy from this computer, and returns a warning for each closed host. */
 export async function visitorWarnings(hosts: readonly PlannedHost[]): Promise<string[]> {
   const founds = hosts.some(({ step }) => step === 'init');
-  if (!founds && hosts.every(({ proxyPorts }) => proxyPorts.length === 0)) return [];
   const warnings = hosts.map(async (plan) => {
     const address = await addressForVisitors(plan);
     const ports = proxyPortsOf(plan);

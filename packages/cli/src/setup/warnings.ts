@@ -14,11 +14,29 @@ export function planWarnings(
     ...hosts.filter(({ step }) => step === 'join').flatMap(takenPortProblems),
     ...hosts.filter((host) => proxyPortsOf(host).length > 0).flatMap(webServerWarnings),
     ...deadServerWarnings(hosts, cluster),
+    ...packageWarnings(hosts, cluster, newPackages),
     ...hostnameWarnings(hosts, names),
     ...(newPackages.length > 0 && names.length > 0
       ? [`only the named hosts get ${newPackages.join(', ')}: name ${names.join(', ')} too`]
       : []),
   ];
+}
+
+function packageWarnings(
+  hosts: readonly HostPlan[],
+  cluster: ClusterFacts,
+  newPackages: readonly string[],
+): string[] {
+  const addsHost = cluster.present.length > 0 && hosts.some(({ member }) => member === null);
+  if (addsHost && cluster.packages.length + newPackages.length === 0)
+    return ['the cluster remembers no packages: if its units need any, name them with --install'];
+  return hosts.flatMap(({ shown, missing, packages }) => {
+    const lacking = missing.filter(
+      (name) => cluster.packages.includes(name) && !packages.includes(name),
+    );
+    if (lacking.length === 0) return [];
+    return `${shown} lacks packages that new hosts get: add --install ${lacking.join(',')}`;
+  });
 }
 
 function webServerWarnings({ shown, stoppedWebServers }: HostPlan): string[] {

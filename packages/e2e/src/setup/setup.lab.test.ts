@@ -72,6 +72,8 @@ test('three commands lead to a page over HTTPS, on hosts whose ufw admits only s
   );
   expect(said).toMatch(/Add these rules to ufw[^]*Make these changes[^]*The cluster is ready/);
   expect(said).not.toMatch(/muster1_|warning/);
+  expect(said).toContain('ufw allow from 192.168.78.1');
+  expect(await lab.sh(2, 'ufw show added')).not.toContain('192.168.78.1');
   await laptop.sh(`mkdir notes; cd notes; git init -q . || true; echo '{}' >package.json
     echo 'require("http").createServer((_, res) => res.end("Notes")).listen(process.env.PORT)' >index.js
     musterctl new node; musterctl apply --yes units`);
@@ -90,14 +92,13 @@ test('musterctl ssh logs in as setup did', async () => {
   expect([await whoami(1), await whoami(2)]).toEqual(['root', 'kim']);
 });
 
-test('a later run reports a closed port and a missing package, and a second laptop gets its own name', async () => {
+test('a later run reports a closed port and adds a package, and a second laptop gets its own name', async () => {
   await lab.sh(3, 'ufw delete allow 443/tcp');
   const said = await laptop.sh('XDG_CONFIG_HOME=~/second musterctl setup m1 m3');
   expect(said.match(/^ {2}ufw .*/gm)).toEqual(['  ufw allow 443/tcp']);
   expect(said).toContain('this computer cannot reach m3 on port 443 at');
   expect(said).toMatch(/as nobody-2 [^]*visitors may not get through/);
   expect(await laptop.sh('musterctl cluster')).toContain(' packages=nodejs ');
-  await laptop.sh('musterctl cluster set packages=nodejs,hello');
   // This holds the lock of apt's archives, as a download does, until setup pauses to try again.
   await lab.sh(
     3,
@@ -106,9 +107,10 @@ lock = open("/var/cache/apt/archives/lock", "w")
 fcntl.lockf(lock, fcntl.LOCK_EX)
 os.system("systemd-notify --ready; until pgrep -fx sleep.5; do sleep 1; done")'`,
   );
-  expect(await laptop.sh('musterctl setup --yes --ufw m1 m2 m3')).toMatch(
+  expect(await laptop.sh('musterctl setup --yes --ufw m1 m2 m3 --install hello')).toMatch(
     /m3: installing hello[^]*All hosts are set up/,
   );
+  expect(await laptop.sh('musterctl cluster')).toContain(' packages=nodejs,hello ');
   expect(await laptop.sh('musterctl token create reader kim')).toContain('add: --tunnel m');
 });
 
