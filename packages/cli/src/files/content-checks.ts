@@ -13,7 +13,8 @@ const privateKey =
   /^[ \t]*-----BEGIN [A-Z0-9 ]*PRIVATE KEY(?: BLOCK)?-----\s+(?:[\w-]+: .*[\r\n]\s*)*[A-Za-z0-9+/]{40}/m;
 const keyMark = Buffer.from('PRIVATE KEY');
 /** Matches a literal password, but no variable, command or placeholder. */
-const resticPassword = /^\uFEFF?[ \t]*(?:export +)?RESTIC_PASSWORD *= *['"]?[^\s'"$`<{…]/m;
+const resticPassword = /^[^#\r\n]*?\bRESTIC_PASSWORD=['"]?[^\s'"$`<{%…]/m;
+const exampleEnvName = /\b(?:example|sample)\.env$/;
 const resticMark = Buffer.from('RESTIC_PASSWORD');
 const ageMark = Buffer.from('AGE-SECRET-KEY-');
 const lfsMark = Buffer.from('version https://git-lfs.');
@@ -29,12 +30,14 @@ export function isEnvFile(path: string): boolean {
 
 /** Matches `NAME.env`, which has plain settings about as often as secrets. */
 export function isNamedEnvFile(path: string): boolean {
-  return /[^/]\.env$/.test(path) && !/\b(?:example|sample)\.env$/.test(path) && !isInLibrary(path);
+  return /[^/]\.env$/.test(path) && !exampleEnvName.test(path) && !isInLibrary(path);
 }
 
 export function hasResticPassword(path: string, content: Buffer): boolean {
   if (!content.includes(resticMark)) return false;
-  const isExample = exampleName.test(path) || path.endsWith('.md') || isInLibrary(path);
+  const isExample = [exampleName, exampleEnvName, /\.md$/, inLibrary].some((name) =>
+    name.test(path),
+  );
   return !isExample && resticPassword.test(content.toString());
 }
 

@@ -1,6 +1,12 @@
 import { hash } from 'node:crypto';
 import { nullOnErrorCode } from '@muster/client';
-import { InvalidInputError, quadletTypeIn, serializeUnitFile, templateOrName } from '@muster/core';
+import {
+  checkEnvironmentFile,
+  InvalidInputError,
+  quadletTypeIn,
+  serializeUnitFile,
+  templateOrName,
+} from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import {
   assetPathsOf,
@@ -18,6 +24,7 @@ import {
 } from '@muster/core/files';
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import type { FileLocation, OptionWithLocation } from '@muster/project-files';
+import { maxSecretScanBytes } from './content-checks.ts';
 import { foreignProgramWarnings } from './foreign-programs.ts';
 import { displayPath, MissingSourceError, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';
@@ -95,6 +102,8 @@ export class FileSourceResolver {
         if (isLoaded) this.#findings.warn(option, text);
         for (const [line, problem] of unrunnablePrograms(file, source, bundle))
           this.#findings.warn(line, problem);
+        if (option.section === 'Service' && source.option === 'EnvironmentFile')
+          await this.#checkVariables(option, bundle);
         this.#checkAssets(file, source, bundle);
         await this.#checkPlatform(file, each, bundle);
       }
@@ -133,6 +142,17 @@ export class FileSourceResolver {
     const warnings = foreignProgramWarnings(programs, wanted, !selectsMachines);
     for (const { path, problem } of warnings.slice(0, 5))
       this.#findings.warn(option, `${displayPath(label, path)} ${problem}`);
+  }
+
+  /** A file that is sent along is no secret, so even a line that systemd logs is only a warning. */
+  async #checkVariables(option: OptionWithLocation, bundle: LocalBundle): Promise<void> {
+    const [entry] = bundle.manifest.entries;
+    if (entry?.type !== 'file' || bundle.path === undefined || entry.size > maxSecretScanBytes)
+      return;
+    const pieces: Uint8Array[] = [];
+    for await (const piece of bundle.read(entry)) pieces.push(piece);
+    for (const { line, problem } of checkEnvironmentFile(Buffer.concat(pieces)).slice(0, 10))
+      this.#findings.warn(option, `line ${line} of ${bundle.label} ${problem}`);
   }
 
   #checkAssets(file: PlacedFile, source: FileSource, { manifest, label }: LocalBundle): void {

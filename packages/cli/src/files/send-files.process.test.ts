@@ -82,6 +82,13 @@ test('a credential from a file gets a warning', async () => {
   );
 });
 
+test('a line that systemd would drop from a sent EnvironmentFile= gets a warning', async () => {
+  write({ 'a.service': `${simple}EnvironmentFile=./app.env\n`, 'app.env': 'export A=1\n' });
+  expect(await run('verify a.service')).toMatchObject(
+    printing('a.service:3: warning: line 1 of ./app.env begins with "export"'),
+  );
+});
+
 test('a plan shows no line of a credential or of a secret that was allowed', async () => {
   const key = (text: string): string => `-----BEGIN PRIVATE KEY-----\n${text.repeat(8)}\n`;
   const secrets = (text: string): Files => ({
