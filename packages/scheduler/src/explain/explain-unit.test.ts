@@ -358,3 +358,14 @@ test.each<[string, string, number, string]>([
   expect(notes).toEqual([expect.stringMatching(/^it has failed on m1 \(exit-code\)/)]);
   expect(notes[0]).toContain(expected);
 });
+
+test('a unit names the machines that could not execute it after a failover', () => {
+  const cluster = new Cluster().machine('m1').machine('m2').machine('m3').unit('a.service');
+  const missing = { result: 'exit-code', exit: { code: 'exited', status: 203 } } as const;
+  cluster.settle();
+  cluster.lose('m1').applyPlan();
+  cluster.state('a.service', 'm2', 'failed', missing).applyPlan();
+  cluster.report().applyPlan();
+  cluster.state('a.service', 'm3', 'failed', missing);
+  expect(explain(cluster, 'a.service').notes.join()).toMatch(/not be executed on m2.* m3/);
+});

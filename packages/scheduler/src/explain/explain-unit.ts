@@ -11,6 +11,9 @@ import {
   parseUnitName,
   previousDataOwners,
   rescheduleDelayMs,
+  cannotExecuteProgram,
+  isFailoverHistory,
+  shortList,
 } from '@muster/core';
 import type {
   Assignment,
@@ -280,8 +283,13 @@ function failureNote(model: Model, spec: UnitSpec, machine: string): string | nu
   if (!['failed', 'unknown'].includes(conditionOn(model, name, machine))) return null;
   const failed = `it has failed on ${machine} (${failureCause(state)})`;
   const { reschedule } = requirements;
+  const history = storedFailuresOf(model, name);
+  if (reschedule === null && isFailoverHistory(history) && cannotExecuteProgram(state)) {
+    const tried = shortList([...new Set([...(history?.machines ?? []), machine])]);
+    return `${failed}: since its failover, its program could not be executed on ${tried}`;
+  }
   if (reschedule === null) return `${failed} and stays there: it has no Reschedule=on-failure`;
-  const attempts = storedFailuresOf(model, name)?.attempts ?? 0;
+  const attempts = history?.attempts ?? 0;
   if (attempts >= reschedule.limit) {
     const times = attempts === 1 ? 'once' : `${attempts} times`;
     return `${failed} and was tried elsewhere ${times}, which is all that RescheduleLimit= allows`;
