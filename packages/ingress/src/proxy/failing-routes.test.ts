@@ -32,8 +32,8 @@ test.each<[string, Phase[], boolean]>([
   ['ten rare requests fail', rare(10).flat(), true],
   ['the share falls a little below one half', [failing(125), failing(600, 45)], true],
   ['the route works again', [failing(3600), failing(50, 0)], false],
-  ['the visitors give up', [failing(125), quiet(1800)], true],
-  ['nobody comes for an hour', [failing(125), quiet(3600)], false],
+  ['the visitors give up', [failing(125), quiet(300)], true],
+  ['nobody comes for six minutes', [failing(125), quiet(360)], false],
 ])('%s', (_, phases, expected) => {
   expect(failsAfter(phases)).toBe(expected);
 });

@@ -2,8 +2,8 @@ import type { TrafficCounts } from '@muster/core/routes';
 
 const minDurationMs = 120_000;
 const minErrors = 10;
-/** A pause does not show that a route works again, so only a long one ends a streak. */
-const forgetMs = 60 * 60_000;
+/** A streak outlasts the pauses of an uptime monitor that asks every five minutes. */
+const forgetMs = 6 * 60_000;
 
 /** A period in which most requests of a route have failed. Times are boot-clock ms. */
 export interface ErrorStreak {

@@ -158,8 +158,12 @@ export class TrafficMeter implements LocalTraffic {
   #findFailingRoutes(increases: readonly Increase[], now: number): void {
     const ofRoutes = increases.filter(({ address }) => address === null);
     const byBackend = groupBy(ofRoutes, ({ backend }) => backend);
+    const up = [...this.#copies.values()].filter(({ address }) => address.isUp);
+    const served = new Set(up.flatMap(({ address }) => address.routes ?? []).map(routeKey));
     const streaks = new Map<string, ErrorStreak>();
     for (const { route, backend } of this.#loadedRoutes()) {
+      // Units that are down have problems of their own, or were stopped on purpose.
+      if (!served.has(route)) continue;
       const before = this.#streaks.get(route) ?? null;
       const newErrors = sumTraffic(
         byBackend.get(backend)?.map(({ counts }) => counts) ?? [],

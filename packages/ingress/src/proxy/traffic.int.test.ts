@@ -62,11 +62,14 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(entry.keeper.traffic?.totals().get('http://a.test')).toMatchObject({ requests: 6 });
   });
 
-  test('a route is reported while its requests keep failing', async () => {
+  test('a route is reported while its requests keep failing, unless it has no instance', async () => {
     const failingRoutes = () => entry.records.report?.failingRoutes;
+    entry.records.route('stopped.test');
+    await entry.loaded();
     for (let sent = 1; sent <= 10; sent += 1) {
       expect(failingRoutes()).toBeUndefined();
       entry.skippedMs += 15_000;
+      await entry.ask('http://stopped.test/');
       await entry.ask(`${a}crash`);
       await counted(sent);
     }
