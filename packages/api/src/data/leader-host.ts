@@ -2,10 +2,13 @@ import {
   canCancelDataOperation,
   ConflictError,
   dataOperationHelperPrefix,
+  linkSignals,
   messageOf,
   parseUnitName,
   StoreUnavailableError,
   StoreUntrustedError,
+  tryOrNull,
+  untilAborted,
 } from '@muster/core';
 import type { Clock, DataOperation, DataOperationState } from '@muster/core';
 import {
@@ -21,7 +24,7 @@ import { awaitCondition, destroyHelper, leaderCluster, originOf } from './leader
 import type { OperationTask } from './leader-cluster.ts';
 
 const helperLoadMs = 60_000;
-const progressIntervalMs = 1000;
+const progressIntervalMs = 2000;
 const retryPauseMs = 2000;
 /** This outlasts a restart of musterd, and the lock of a leader that has lost power. */
 const briefOutageMs = 90_000;
@@ -46,6 +49,7 @@ export class LeaderHost implements DataOperationHost {
   readonly clock: Clock;
   readonly canceled: AbortSignal;
   readonly #task: OperationTask;
+  readonly #goneSignals = new Map<string, AbortSignal>();
   readonly #hostnames = new Map<string, string>();
   /** Whether a lock may still belong to an earlier try of this operation. */
   #isResumed: boolean;
@@ -100,7 +104,7 @@ export class LeaderHost implements DataOperationHost {
   }
 
   steps(place: ExecTargetBody, script: DataScript, id: string): DataSteps {
-    return this.#task.context.machines.steps(place, script, id, this.#task.operation.ended);
+    return this.#task.context.machines.steps(place, script, id, this.#goneSignal(place.machine));
   }
 
   /** Remembers the names, because the record of a machine ends with its lease. */
@@ -163,6 +167,21 @@ export class LeaderHost implements DataOperationHost {
     if (kind === 'restore' && (phase === 'stopped' || phase === 'switching'))
       return restoreOutageMs;
     return error instanceof MachineAbsentError || this.#isAbsent(to) ? 0 : briefOutageMs;
+  }
+
+  /** Returns a signal that aborts when the machine loses its lease, or the task ends. */
+  #goneSignal(machine: string): AbortSignal {
+    const known = this.#goneSignals.get(machine);
+    if (known?.aborted === false) return known;
+    const absent = new AbortController();
+    const { signal } = linkSignals([this.#task.operation.ended, absent.signal]);
+    const error = new MachineAbsentError(`${this.hostnameOf(machine)} is absent`);
+    const unsubscribe = this.#task.view.onChange(() => {
+      if (tryOrNull(() => this.#isAbsent(machine))) absent.abort(error);
+    });
+    void untilAborted(signal).then(unsubscribe);
+    this.#goneSignals.set(machine, signal);
+    return signal;
   }
 
   #isAbsent(machine: string): boolean {

@@ -1,4 +1,4 @@
-import { abortable, linkSignals, messageOf } from '@muster/core';
+import { CommandFailedError, errorCodeOf, linkSignals, messageOf } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
 import { ContactLostError, DataStepRunner } from '@muster/data';
 import type { DataScript, DataSteps } from '@muster/data';
@@ -14,10 +14,19 @@ export interface DataMachines {
   stopRuns(unit: string, machine: string, signal: AbortSignal): Promise<ExecsStoppedBody>;
 }
 
+/** Another try would get the same answer. */
+const lastingRefusals = ['invalid-run', 'not-runnable', 'cannot-start'];
+
 export function remoteDataMachines(context: RemoteRunContext): DataMachines {
   return {
     steps: (place, script, id, signal) =>
-      new DataStepRunner((request) => startRun(context, place, request, signal), place, script, id),
+      new DataStepRunner(
+        (request) => startRun(context, place, request, signal),
+        place,
+        script,
+        id,
+        signal,
+      ),
     stopRuns: (name, only, signal) => stopRuns(context, { name, only }, signal),
   };
 }
@@ -33,12 +42,13 @@ async function startRun(
     const open = await connectToRunner(context, machine, signal);
     signal.throwIfAborted();
     const run = await open(request);
-    void abortable(run.result, signal)
-      .catch(() => run.detach())
-      .finally(unlink);
+    void run.result.finally(unlink);
     return run;
   } catch (error) {
     unlink();
-    throw new ContactLostError(`on ${hostname}: ${messageOf(error)}`);
+    const message = `on ${hostname}: ${messageOf(error)}`;
+    throw lastingRefusals.includes(errorCodeOf(error))
+      ? new CommandFailedError(message)
+      : new ContactLostError(message);
   }
 }

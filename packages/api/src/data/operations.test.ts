@@ -109,3 +109,19 @@ test('a repeated move continues one that has failed halfway', async () => {
     result: null,
   });
 });
+
+test('a restore that has stopped its units cannot be canceled', async () => {
+  await move();
+  await (await claim()).save({ kind: 'restore', phase: 'stopped' });
+  await expect(client.cancelDataOperation(db)).rejects.toThrow('too late');
+});
+
+test.each([
+  ['failed', true],
+  ['done', false],
+] as const)('the move after one that is %s keeps its id: %s', async (result, isKept) => {
+  await move();
+  await (await claim()).save({ id: 'first', phase: 'over', result });
+  await move();
+  expect((await claim()).record.id === 'first').toBe(isKept);
+});

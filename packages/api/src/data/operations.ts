@@ -123,6 +123,7 @@ function renderOperation(operation: DataOperation): DataOperationBody {
     phase,
     units,
     launched,
+    loaded: operation.loaded,
     oldData,
     messages: operation.messages,
     bytes: operation.bytes ?? null,

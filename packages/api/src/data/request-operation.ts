@@ -100,13 +100,18 @@ function planMove(
     throw new HttpError(
       409,
       'not-now',
-      `the cluster was restored during a move of ${unit}: ${remedy}`,
+      `the unfinished move of ${unit} may come from a backup of the cluster: ${remedy}`,
     );
   }
   const earlier = stored ?? clientOperationOf(snapshot, { kind, unit });
   if (earlier === null) {
     const { from, units } = planDataMove(snapshot, writer.explainer, { name: unit, machine: to });
-    return from === to ? null : initialState({ kind, unit, from, to, units }, now);
+    if (from === to) return null;
+    const fresh = initialState({ kind, unit, from, to, units }, now);
+    // By the id, the new machine recognizes a copy that an undone move could not remove.
+    const last = snapshot.dataOperations.get(unit);
+    const isUndone = last?.result === 'failed' || last?.result === 'canceled';
+    return isUndone && last.from === from && last.to === to ? { ...fresh, id: last.id } : fresh;
   }
   if (earlier.to !== to) throw unfinishedError(snapshot, earlier);
   const state = initialState({ kind, unit, from: earlier.from, to, units: [unit] }, now);

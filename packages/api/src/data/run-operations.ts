@@ -118,7 +118,7 @@ async function abandon(
     ...record,
     phase: record.phase === 'copying' ? 'over' : record.phase,
     result: 'abandoned',
-    error: `the cluster was restored from a backup, so this ${record.kind} is not continued`,
+    error: `the cluster was restored or its leader has joined since the request, so this ${record.kind} is not continued`,
     waitsFor: undefined,
     endedAt: clock.now(),
   };

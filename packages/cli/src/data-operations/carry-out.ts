@@ -5,10 +5,10 @@ import {
   messageOf,
 } from '@muster/core';
 import type { CommandContext } from '../connection/context.ts';
-import { clientCluster, helperLoadSeconds } from './client-cluster.ts';
+import { clientCluster, helperLoadSeconds, readClientOperation } from './client-cluster.ts';
 import { followOperation } from './follow-operation.ts';
 import type { DataOutcome, DataRequest } from './outcome.ts';
-import { runInClient } from './run-in-client.ts';
+import { runInClient, unfinishedInClientText } from './run-in-client.ts';
 
 /** These refusals mean that the leader cannot carry out operations, and that nothing was stored. */
 const unsupportedCodes = ['no-such-path', 'older-version', 'machine-unreachable'];
@@ -46,7 +46,14 @@ async function begin(context: CommandContext, request: DataRequest): Promise<Dat
     return runInClient(context, request);
   }
   const { operation, revision } = stored;
-  return operation && followOperation(context, request, { operation, revision });
+  const outcome = operation && (await followOperation(context, request, { operation, revision }));
+  if (outcome?.error !== undefined) {
+    // The leader may have failed before it could take over what an earlier musterctl has left.
+    const left = await readClientOperation(clientCluster(context, timeout), request);
+    if (left !== null && left.phase !== 'copying')
+      context.terminal.printError(`warning: ${unfinishedInClientText(request, left)}`);
+  }
+  return outcome;
 }
 
 /** Waits for the units that an operation has launched. @throws the error of the operation */

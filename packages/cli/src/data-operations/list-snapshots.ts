@@ -1,9 +1,8 @@
-import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { backupUnitsOf } from '@muster/core';
+import { backupUnitsOf, fallbackOnErrorCodes } from '@muster/core';
 import { clientHelperFile, initialState, parseSnapshots } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
-import type { DataOperationBody } from '@muster/protocol';
+import type { ExecTargetBody } from '@muster/protocol';
 import type { CommandContext } from '../connection/context.ts';
 import type { DataBackup } from '../output/backup-lines.ts';
 import { runInterruptibly } from '../progress/until-interrupted.ts';
@@ -14,37 +13,35 @@ import {
   readClientOperation,
 } from './client-cluster.ts';
 
-/** Returns the unit's restore that the leader carries out, or that has failed halfway. */
-export async function findUnfinishedRestore(
-  client: ApiClient,
-  name: string,
-): Promise<DataOperationBody | undefined> {
-  const all = await client.dataOperations();
-  return all.find(
-    ({ unit, kind, phase }) => unit === name && kind === 'restore' && phase !== 'over',
-  );
-}
-
-/** Reads the repository from the unit's machine, or from another one if that is gone. */
+/**
+ * Reads the repository in the unit's backup job, or else on the machine that a restore would take.
+ * @param machine - only this one is asked
+ */
 export async function listSnapshots(
   context: CommandContext,
   backup: DataBackup,
+  machine?: string,
+  timeout?: number,
 ): Promise<DataSnapshot[]> {
   const client = context.connect();
   const { unit } = backup;
-  const own = await readIn(client, backupUnitsOf(unit).job, unit)
-    .catch(nullOnErrorCode('not-placed'))
-    .catch(nullOnErrorCode('machine-absent'));
+  const own = await client
+    .runPlace(backupUnitsOf(unit).job, machine)
+    .then((place) => readIn(client, place, unit))
+    .catch(
+      fallbackOnErrorCodes(['not-placed', 'not-on-machine', 'not-here', 'machine-absent'], null),
+    );
   if (own !== null) return own;
-  const isRestoring = (await findUnfinishedRestore(client, unit)) !== undefined;
-  const { machine } = await (isRestoring
-    ? client.repeatedDataRestorePlan(unit)
-    : client.dataRestorePlan(unit));
-  return listSnapshotsOn(context, backup, machine);
+  return readInHelper(
+    context,
+    backup,
+    machine ?? (await client.repeatedDataRestorePlan(unit)).machine,
+    timeout,
+  );
 }
 
 /** Reads the repository from a machine, in a temporary unit that brings the secret there. */
-export async function listSnapshotsOn(
+async function readInHelper(
   context: CommandContext,
   { unit, project }: DataBackup,
   machine: string,
@@ -63,7 +60,12 @@ export async function listSnapshotsOn(
   try {
     await runInterruptibly(async (signal) => {
       await cluster.awaitUnits([name], 'loaded', revision);
-      snapshots = await readIn(context.connect(), name, unit, signal);
+      snapshots = await readIn(
+        context.connect(),
+        await cluster.runPlace(name, machine),
+        unit,
+        signal,
+      );
     });
     return snapshots;
   } finally {
@@ -73,10 +75,10 @@ export async function listSnapshotsOn(
 
 async function readIn(
   client: ApiClient,
-  helper: string,
+  place: ExecTargetBody,
   unit: string,
   signal?: AbortSignal,
 ): Promise<DataSnapshot[]> {
-  const steps = clientSteps(client, await client.runPlace(helper), 'restore', '');
+  const steps = clientSteps(client, place, 'restore', '');
   return parseSnapshots(await steps.run('snapshots', [unit], signal));
 }

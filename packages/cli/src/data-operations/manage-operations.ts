@@ -42,16 +42,26 @@ export async function cancelOperation(
   const nameOf = await hostnameResolver(context.connect());
   const { operation, revision } = await context.connect().cancelDataOperation(unit, force);
   if (operation === null) return;
-  const { kind, to, launched } = operation;
+  const { kind, to, units, launched, loaded } = operation;
   if (!force) {
-    await followOperation(context, { kind, unit, to, nameOf, timeout }, { operation, revision });
+    const request = { kind, unit, to, nameOf, timeout };
+    const { state, error } = await followOperation(context, request, { operation, revision });
+    if (state.phase !== 'over') throw error;
     return terminal.print(`The ${kind} of ${unit} is canceled.`);
   }
   terminal.print(
     `The ${kind} of ${unit} has ended. The units and all copies of their data stay as they are.`,
   );
-  if (launched.length === 0) return;
-  const guards = `remove /etc/systemd/system/*/muster-data-restore.conf on ${nameOf(to)} and `;
-  const start = `${kind === 'restore' ? guards : ''}run: musterctl start ${launched.join(' ')}`;
-  terminal.print(escapeControls(`If their data are complete, ${start}`));
+  if (launched.length + loaded.length === 0) return;
+  terminal.print('If their data are complete, run:');
+  if (kind === 'restore') {
+    const guards = units
+      .filter((name) => name.endsWith('.service'))
+      .map((name) => `'/etc/systemd/system/${name}.d/muster-data-restore.conf'`);
+    terminal.print(
+      escapeControls(`  on ${nameOf(to)}: rm -f ${guards.join(' ')}; systemctl daemon-reload`),
+    );
+  }
+  if (loaded.length > 0) terminal.print(`  musterctl load --no-block ${loaded.join(' ')}`);
+  if (launched.length > 0) terminal.print(`  musterctl start ${launched.join(' ')}`);
 }

@@ -11,7 +11,7 @@ export interface DataRequest extends Pick<DataOperationState, 'kind' | 'unit' | 
 
 /** How an operation has ended, whether the leader or this process has carried it out. */
 export interface DataOutcome {
-  readonly state: Pick<DataOperationState, 'from' | 'units' | 'oldData'>;
+  readonly state: Pick<DataOperationState, 'phase' | 'from' | 'units' | 'oldData'>;
   /** The units that were launched at the end, also after a failure. */
   readonly launched: readonly string[];
   readonly revision: number;

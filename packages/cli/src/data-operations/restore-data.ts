@@ -13,7 +13,7 @@ import { ageText } from '../output/time-text.ts';
 import { awaitOutcome, carryOutDataOperation } from './carry-out.ts';
 import { clientCluster, readClientOperation } from './client-cluster.ts';
 import { followOperation } from './follow-operation.ts';
-import { findUnfinishedRestore, listSnapshotsOn } from './list-snapshots.ts';
+import { listSnapshots } from './list-snapshots.ts';
 
 interface DataRestoreRequest extends ConfirmOptions {
   readonly backup: DataBackup;
@@ -38,10 +38,14 @@ export async function restoreData(
   const { unit } = wish.backup;
   const nameOf = await hostnameResolver(client);
   const request = { kind: 'restore', unit, nameOf, timeout: wish.timeout } as const;
-  const operation = await findUnfinishedRestore(client, unit);
+  const operation = (await client.dataOperations()).find(
+    (each) => each.unit === unit && each.kind === 'restore' && each.phase !== 'over',
+  );
   const earlier =
     operation ?? (await readClientOperation(clientCluster(context, wish.timeout), request));
-  const begunWith = earlier?.snapshot ?? undefined;
+  // A restore from a backup of the cluster may have ended long ago, with a snapshot that is old now.
+  const begunWith =
+    operation?.result === 'abandoned' ? undefined : (earlier?.snapshot ?? undefined);
   if (begunWith === 'empty' && wish.snapshot === undefined)
     throw new CommandFailedError(
       'an empty start is unfinished: say --empty again, or choose a --snapshot',
@@ -86,7 +90,7 @@ async function showSnapshot(
 ): Promise<string> {
   const { unit } = backup;
   const say = (line: string): void => context.terminal.printError(escapeControls(line));
-  const all = await listSnapshotsOn(context, backup, plan.machine, timeout);
+  const all = await listSnapshots(context, backup, plan.machine, timeout);
   const chosen = chooseSnapshot(all, { unit, id, cluster: (await context.connect().cluster()).id });
   const describe = (each: DataSnapshot): string =>
     `${each.id.slice(0, 8)} from ${ageText(each.at, Date.now())} ago, with ${formatByteSize(each.bytes)}`;

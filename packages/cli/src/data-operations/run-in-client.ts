@@ -60,7 +60,7 @@ async function plan(
   return initialState({ kind, unit, from, to, units }, Date.now());
 }
 
-function unfinishedInClientText(
+export function unfinishedInClientText(
   request: DataRequest,
   { to, launched }: DataOperationState,
 ): string {

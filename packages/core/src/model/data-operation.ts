@@ -47,7 +47,9 @@ export interface DataOperationState {
   readonly paths: readonly string[];
   /** The paths under which a move has left the data on the old machine. */
   readonly oldData: readonly string[];
-  /** How often the copy or download has begun. */
+  /** A restore without a dump has put its directories in place, and need not download them again. */
+  readonly isInstalled?: true | undefined;
+  /** How often the units have been stopped. */
   readonly attempts: number;
   readonly error?: string | undefined;
 }
@@ -74,8 +76,9 @@ export interface DataOperation extends DataOperationState {
   readonly modRevision: Revision;
 }
 
-export function canCancelDataOperation({ phase }: Pick<DataOperationState, 'phase'>): boolean {
-  return phase === 'copying' || phase === 'stopped';
+/** A restore cannot return to its old data once it has stopped the units. */
+export function canCancelDataOperation({ kind, phase }: DataOperationState): boolean {
+  return phase === 'copying' || (kind === 'move' && phase === 'stopped');
 }
 
 /** Returns the command that follows an operation, or continues it after a failure. */

@@ -35,7 +35,7 @@ function explain(
   const force = `To end it as it is: musterctl data cancel --force ${unit}`;
   if (result === 'abandoned')
     return {
-      why: 'It comes from the backup that the cluster was restored from, and is not continued.',
+      why: 'It is not continued, because it may come from a backup: the cluster was restored, or its leader has joined, since the request.',
       remedy: `Find out which machine has the complete data before you start the units. ${force}`,
     };
   if (result !== undefined)

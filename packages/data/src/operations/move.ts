@@ -74,8 +74,8 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     const { unit, to } = this.state;
     const machines = { source: await this.machine(this.#from), target: await this.machine(to) };
     if (this.state.phase === 'stopped') await this.#awaitEarlierStop();
-    await this.countAttempt();
     const { directories } = await this.#copyWhileRunning(machines);
+    await this.countAttempt();
     const unchangedSince = await this.#stopUnits(directories);
     await this.#copyAndVerify(machines, directories);
     await this.beginSwitch();

@@ -110,10 +110,9 @@ export abstract class DataProcedure<Step extends string> {
     try {
       await this.#retrying(async () => (await this.machine(to)).run(step, paths));
     } catch (error) {
-      const where = `${this.host.hostnameOf(to)} for ${paths.join(', ')}`;
-      await this.host.say(
-        `warning: the work files on ${where} are not removed: ${messageOf(error)}`,
-      );
+      const copy = `an unused copy of ${paths.join(', ')} may stay on ${this.host.hostnameOf(to)}`;
+      const what = step === 'discard' ? copy : 'the work directories are not removed';
+      await this.host.say(`warning: ${what}: ${messageOf(error)}`);
     }
   }
 

@@ -15,10 +15,14 @@ type Target = LockedMachine<DataRestoreStep>;
 export class DataRestore extends DataProcedure<DataRestoreStep> {
   protected async advance(): Promise<void> {
     const { host } = this;
-    // An interrupted switch begins again with the download, because a dump may be half loaded.
-    if (this.state.phase === 'switching') await host.save({ phase: 'stopped' });
     const target = await this.machine(this.state.to);
-    if (this.state.phase !== 'starting') await this.#replace(target);
+    if (this.state.phase !== 'starting') {
+      if (this.state.isInstalled) await this.#loadUnits(await this.#plan());
+      else await this.#replace(target);
+      // Once the next phase is stored, the units start with whatever a power cut has left of the data.
+      await target.run('sync', []);
+      await host.save({ phase: 'starting' });
+    }
     await target.run('release', this.#services());
     const { unit, launched } = this.state;
     if (!launched.includes(unit)) await host.say(`${unit} was not launched, and stays so.`);
@@ -36,7 +40,6 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
   async #replace(target: Target): Promise<void> {
     const { host } = this;
     const first = await this.#plan();
-    await this.countAttempt();
     const snapshot = await this.#findSnapshot(target);
     const directories =
       snapshot === null ? [] : matchSnapshot(snapshot, first, this.state.unit).directories;
@@ -47,15 +50,15 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     const plan = await this.#plan();
     if (plan.directories.join() !== first.directories.join())
       throw new CommandFailedError('the directories have changed meanwhile: try again');
+    await this.countAttempt();
     await this.#stopUnits(target, plan);
     for (const old of (await target.run('set-aside', paths)).match(/.+/g) ?? [])
       await host.say(`The old data stay in ${target.hostname}:${old} until you remove them.`);
     if (snapshot !== null) await target.run('install', paths);
+    // A dump may be half loaded after an interruption, so it needs a new download.
+    if (snapshot !== null && snapshot.method !== 'dump') await host.save({ isInstalled: true });
     await this.#loadUnits(plan);
     if (snapshot?.method === 'dump') await this.#loadDump(plan);
-    // Once the next phase is stored, the units start with whatever a power cut has left of the data.
-    await target.run('sync', []);
-    await host.save({ phase: 'starting' });
   }
 
   async #findSnapshot(target: Target): Promise<DataSnapshot | null> {

@@ -1,5 +1,5 @@
 import type { RemoteRun } from '@muster/client';
-import { CommandFailedError, escapeControls } from '@muster/core';
+import { abortable, CommandFailedError, escapeControls, linkSignals } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
 import type { ExecTargetBody } from '@muster/protocol';
 import { dataMoveScript } from '../scripts/move-script.ts';
@@ -27,6 +27,7 @@ const rsyncOptions = [
 ];
 /** rsync ends with these if files change or vanish while it reads them. */
 const changedFilesStatuses = [23, 24];
+const sigterm = 15;
 const maxErrorLength = 1000;
 
 type RunStarter = (request: ExecRequest) => Promise<RemoteRun>;
@@ -37,9 +38,18 @@ export class DataStepRunner implements DataSteps {
   readonly #startRun: RunStarter;
   readonly #place: ExecTargetBody;
   readonly #command: readonly string[];
-  #hasLostLock = false;
+  readonly #lostLock = new AbortController();
+  readonly #gone: AbortSignal | undefined;
 
-  constructor(startRun: RunStarter, place: ExecTargetBody, script: DataScript, id: string) {
+  /** @param gone - ends all steps with its reason */
+  constructor(
+    startRun: RunStarter,
+    place: ExecTargetBody,
+    script: DataScript,
+    id: string,
+    gone?: AbortSignal,
+  ) {
+    this.#gone = gone;
     this.hostname = escapeControls(place.hostname);
     this.#startRun = startRun;
     this.#place = place;
@@ -73,7 +83,9 @@ export class DataStepRunner implements DataSteps {
         throw isRefusal ? new LockRefusedError(error.message) : error;
       },
     );
-    void run.result.then(() => (this.#hasLostLock = true));
+    void run.result.then(() =>
+      this.#lostLock.abort(new ContactLostError(`contact with ${this.hostname} was lost`)),
+    );
     return () => run.detach();
   }
 
@@ -101,18 +113,31 @@ export class DataStepRunner implements DataSteps {
       await receiver.write(Buffer.from(head.slice(end + 1), 'latin1'));
     };
     const sent = this.#follow(sender, forward, ending);
-    await sent.catch(() => {});
+    await target.#whileInContact(sent.catch(() => {})).finally(() => sender.detach());
     receiver?.endInput();
     // One side's failure breaks the other's connection, and either message may have the cause.
     await allOrThrow([received, sent]);
   }
 
   async #start(step: string, args: readonly string[]): Promise<RemoteRun> {
-    if (this.#hasLostLock) throw new ContactLostError(`contact with ${this.hostname} was lost`);
+    this.#gone?.throwIfAborted();
+    this.#lostLock.signal.throwIfAborted();
     const { unit, bootId } = this.#place;
     const id = process.getBuiltinModule('node:crypto').randomBytes(8).toString('hex');
     const words = [...this.#command, step, ...args];
-    return this.#startRun({ id, bootId, unit, work: { type: 'command', words } });
+    const starting = this.#startRun({ id, bootId, unit, work: { type: 'command', words } });
+    // The caller gets the error of the start. This only ends a run that has outlasted the contact.
+    void starting.then(
+      (run) => this.#whileInContact(run.result).catch(() => run.detach()),
+      () => {},
+    );
+    return this.#whileInContact(starting);
+  }
+
+  /** A call to a machine that has lost power may hang for minutes, while the units are stopped. */
+  #whileInContact<T>(work: Promise<T>): Promise<T> {
+    const { signal, unlink } = linkSignals([this.#gone, this.#lostLock.signal]);
+    return abortable(work, signal).finally(unlink);
   }
 
   /** Passes on the output of a run until it has ended, also after the signal has stopped it. */
@@ -142,12 +167,13 @@ export class DataStepRunner implements DataSteps {
     const why = result.type === 'exited' ? errors.trim() || 'a step was stopped' : result.reason;
     const lines = why.split('\n').map(escapeControls);
     const message = `on ${this.hostname}: ${lines.join('\n  ')}`;
-    // A step is killed when its machine shuts down, or has lost the connection to this process.
+    // A step gets SIGTERM when its machine shuts down, or has lost the connection to this process.
     const isLost =
       result.type === 'exited'
-        ? result.stopped === 'hangup' || result.exit.code === 'killed'
+        ? result.stopped === 'hangup' ||
+          (result.exit.code === 'killed' && result.exit.status === sigterm)
         : result.type !== 'not-started';
-    throw isLost || this.#hasLostLock
+    throw isLost || this.#lostLock.signal.aborted
       ? new StepKilledError(message)
       : new CommandFailedError(message);
   }

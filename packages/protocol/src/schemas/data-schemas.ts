@@ -70,10 +70,11 @@ const dataOperation = namedObject('DataOperation', {
   to: machine,
   snapshot: nullableString('The snapshot of a restore, or `empty`.'),
   phase: enumOf(dataOperationPhases, {
-    description: 'It can be canceled in `copying` and `stopped`.',
+    description: 'It can be canceled in `copying`, and a move also in `stopped`.',
   }),
   units: stringList('The units that share the machine.'),
   launched: stringList('The units that it has stopped, and launches at its end.'),
+  loaded: stringList('The units that a restore has unloaded, and only loads again.'),
   oldData: stringList('The paths under which a move has left the data on `from`.'),
   messages: stringList('The steps and warnings so far.'),
   bytes: nullableUint('How much the current step has transferred.'),

@@ -18,6 +18,7 @@ export const { encode: encodeDataOperation, parse: parseDataOperation } = namedC
   loaded: field.texts,
   paths: field.texts,
   oldData: field.texts,
+  isInstalled: field.trueOrAbsent,
   attempts: field.count,
   error: field.optional(field.text),
   origin: field.origin,
