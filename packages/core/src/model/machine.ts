@@ -50,6 +50,7 @@ export interface Capacity {
  * - 18: `firewall`
  * - 19: `hasReuse` in routes, and `errorCheck` in `change/<name>`
  * - 20: `lastSuccess` in `timer/<unit>`, and `diskBytes` in `limits/<project>`
+ * - 21: `data-operation/<unit>`, `RouteAlert=` in routes, failovers in placements, and the packages of `setup`
  */
 export const recordVersion = 21;
 
