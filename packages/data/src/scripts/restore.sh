@@ -144,6 +144,8 @@ step_install() {
 
 # Takes units.
 step_release() {
+  # A restore that version 0.4.0 has left comes here without the step "sync".
+  sync
   remove_guards "$@"
 }
 
