@@ -2,7 +2,7 @@ import { unitNameOf } from '@muster/project-files';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { backupSecretOf, backupUnitsOf, escapeControls } from '@muster/core';
-import { CommandFailedError } from '../../args/errors.ts';
+import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { assertFreshResponse } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
@@ -58,24 +58,50 @@ export function defineDataVerb(data: Command, context: CommandContext): void {
     .action((unit: string, _: unknown, verb: Command) =>
       restore(context, unit, verb.optsWithGlobals<RestoreOptions>()),
     );
+  defineOperationVerbs(data, context);
+}
+
+/** `data NAME` is short for `data list NAME`, and stays so for backups named `status` or `cancel`. */
+function defineOperationVerbs(data: Command, context: CommandContext): void {
+  const namesBackup = async (word: string): Promise<boolean> =>
+    backupNamed(await context.connect().dataBackups(), word) !== undefined;
   data
     .command('status')
     .description('show the latest moves with data and restores')
+    .option('--operations', 'show them even if a unit or project with Backup= is named "status"')
     .addOption(textFormatOption())
-    .action(() => listOperations(context));
+    .action(async (options: OutputOptions & { readonly operations?: boolean }) =>
+      !options.operations && (await namesBackup('status'))
+        ? showSnapshots(context, 'status', options)
+        : listOperations(context),
+    );
   data
     .command('cancel')
     .description('cancel a move with data or a restore')
-    .argument('<unit>', 'a unit that "data status" lists')
+    .argument('[unit]', 'a unit that "data status" lists')
     .option('--force', 'end it at once, and leave the units and their data as they are')
-    .action((unit: string, _: unknown, verb: Command) =>
-      cancelOperation(context, unitNameOf(unit), verb.optsWithGlobals()),
-    );
+    .addOption(textFormatOption().hideHelp())
+    .action(async (unit: string | undefined, options: OutputOptions, verb: Command) => {
+      if (unit !== undefined)
+        return cancelOperation(context, unitNameOf(unit), verb.optsWithGlobals());
+      if (await namesBackup('cancel')) return showSnapshots(context, 'cancel', options);
+      throw new UsageError('name a unit that "musterctl data status" lists');
+    });
 }
 
 function parseSnapshotId(text: string): string {
   if (/^[0-9a-f]{4,64}$/.test(text)) return text;
   throw new InvalidArgumentError('Give an id that "musterctl data list UNIT" shows.');
+}
+
+function backupNamed(all: readonly DataBackup[], argument: string): DataBackup | undefined {
+  const name = unitNameOf(argument);
+  const [only, other] = all.filter(({ project }) => project === argument);
+  return (
+    all.find(({ unit }) => unit === name) ??
+    all.find(({ units }) => units.includes(name)) ??
+    (other ? undefined : only)
+  );
 }
 
 async function findBackup(
@@ -84,12 +110,7 @@ async function findBackup(
   needsSecret = true,
 ): Promise<DataBackup> {
   const name = unitNameOf(argument);
-  const all = await connect().dataBackups();
-  const [only, other] = all.filter(({ project }) => project === argument);
-  const found =
-    all.find(({ unit }) => unit === name) ??
-    all.find(({ units }) => units.includes(name)) ??
-    (other ? undefined : only);
+  const found = backupNamed(await connect().dataBackups(), argument);
   if (found === undefined)
     throw new CommandFailedError(`there is no unit ${name} with Backup=: see musterctl data list`);
   const secret = backupSecretOf(found.project ?? '');

@@ -1,0 +1,31 @@
+import { useCliCluster } from '../../testing/cli-cluster.ts';
+import { ApiProxy } from '../../testing/api-proxy.ts';
+
+jest.setTimeout(120_000);
+
+const cli = useCliCluster();
+let proxy: ApiProxy;
+
+beforeEach(async () => {
+  proxy = await ApiProxy.open(cli());
+});
+afterEach(() => proxy.close());
+
+test('status lists the operations, and cancel needs a unit', async () => {
+  expect(await proxy.run('data status -o json')).toMatchObject({ status: 0, out: '[]\n' });
+  expect(await proxy.run('data cancel')).toMatchObject({ status: 2 });
+});
+
+test.each(['status', 'cancel'])(
+  '"data %s" asks for the snapshots of a project with that name',
+  async (project) => {
+    const backups = [{ unit: 'db.service', units: ['db.service'], project }];
+    proxy.before = (call, answer) => {
+      if (call === 'GET /v1/data-backups') answer.end(JSON.stringify({ backups }));
+    };
+    expect((await proxy.run(`data ${project}`)).err).toContain(
+      `credential set ${project}-backup.env`,
+    );
+    expect(await proxy.run('data status --operations -o json')).toMatchObject({ out: '[]\n' });
+  },
+);
