@@ -20,7 +20,7 @@ test('a command that ends before the mark leaves no keys, and after it all files
   await writeBackup(join(top, 'backup'));
   const script = bundleScript(
     `import { unpackBackup } from '@muster/cluster-backup';
-    import { inWorkDirectory, restoreWorkDirectory, writePendingRestore } from './setup/src/restore/work-directory.ts';
+    import { inWorkDirectory, restoreWorkDirectory, writePendingRestore } from './membership/src/restore/work-directory.ts';
     const [state, end, when] = process.argv.slice(2);
     inWorkDirectory(state, async () => {
       await unpackBackup({ path: 'backup', identities: [], directory: restoreWorkDirectory(state) });
