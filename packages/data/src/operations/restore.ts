@@ -21,6 +21,7 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
       else await this.#replace(target);
       // Once the next phase is stored, the units start with whatever a power cut has left of the data.
       await target.run('sync', []);
+      await this.#undoEarlyStarts();
       await host.save({ phase: 'starting' });
     }
     await target.run('release', this.#services());
@@ -120,6 +121,19 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     const output = await host.steps(place, 'command', 'restore').run(restoreCommand ?? 'false', []);
     if (!output.includes('restore-done'))
       throw new CommandFailedError("the container's entrypoint has not run RestoreCommand=");
+  }
+
+  /**
+   * Stops the units that somebody has launched meanwhile. The machine has refused their start, and
+   * tries again only if their desired state changes.
+   */
+  async #undoEarlyStarts(): Promise<void> {
+    const { units, launched } = this.state;
+    const stored = await Promise.all(units.map((name) => this.host.cluster.unit(name)));
+    const early = units.filter((_, index) => stored[index]?.desiredState === 'launched');
+    if (early.length === 0) return;
+    await this.host.save({ launched: [...new Set([...launched, ...early])] });
+    await this.reachState(early, 'loaded');
   }
 
   #plan(): Promise<DataRestorePlanBody> {
