@@ -46,12 +46,17 @@ export function isClusterBackup(path: string, start: Uint8Array): boolean {
   const head = Buffer.from(start.buffer, start.byteOffset, Math.min(start.length, 2048));
   // This is the magic number of bbolt, etcd's storage engine.
   if (/(?:^|\/)etcd\.db$/.test(path) && head.toString('hex', 16, 20) === 'edda0ced') return true;
-  const isGzip = head[0] === 0x1f && head[1] === 0x8b;
-  const tar = isGzip
-    ? tryOrNull(() => gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }))
-    : head;
-  if (tar?.toString('latin1', 0, 14) !== 'manifest.json\0') return false;
+  // The name of a backup does not show that it is compressed, so people compress it again.
+  const tar = unzipHead(unzipHead(head));
+  if (tar.toString('latin1', 0, 14) !== 'manifest.json\0') return false;
   return /"parts":\s*\[\s*"etcd"/.test(tar.toString('latin1', 512, 2048));
+}
+
+/** Returns the first bytes of what a gzip file contains. Those of other files stay as they are. */
+function unzipHead(head: Buffer): Buffer {
+  if (head[0] !== 0x1f || head[1] !== 0x8b) return head;
+  const content = tryOrNull(() => gunzipSync(head, { finishFlush: constants.Z_SYNC_FLUSH }));
+  return content?.subarray(0, 2048) ?? head;
 }
 
 /** Checks if a plan must hide a file's diff. This is stricter than the check before an upload. */

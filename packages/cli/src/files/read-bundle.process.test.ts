@@ -140,7 +140,7 @@ describe('secrets', () => {
     };
     const contents = { manifest, snapshot: { bytes, chunks: [randomBytes(bytes)] }, bundles: [] };
     const backup = await buffer(packBackup(contents, new AbortController().signal));
-    for (const old of [backup, gunzipSync(backup)])
+    for (const old of [backup, gunzipSync(backup), gzipSync(backup)])
       await expect(read({ old })).rejects.toThrow('../dist/old is a backup of a cluster');
     const others = { 'a.gz': gzipSync('manifest.json\0'), 'b.gz': Buffer.from('1f8b0000', 'hex') };
     expect(namesIn(await read({ ...others, '.musterignore': 'old' }))).toEqual([
