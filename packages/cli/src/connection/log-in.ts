@@ -42,6 +42,8 @@ interface WaysToCluster {
   readonly addresses: readonly string[];
   /** These are used, and stored with the login, if no address can be reached directly. */
   readonly tunnels: readonly LoginTunnel[];
+  /** Use the tunnels even if an address can be reached directly. */
+  readonly needsTunnels?: boolean;
 }
 
 export async function logIn(
@@ -121,12 +123,12 @@ export async function readdressLogin(
 
 /** Returns the result of `attempt`, and the tunnels if it has needed them. */
 async function connectEitherWay<T>(
-  { tunnels }: WaysToCluster,
+  { tunnels, needsTunnels = false }: WaysToCluster,
   options: SshOptions,
   attempt: (route: ServerRoute) => Promise<T>,
 ): Promise<[T, readonly LoginTunnel[]]> {
   try {
-    return [await attempt(tunnels.length > 0 ? { connectMs: 2000 } : {}), []];
+    if (!needsTunnels) return [await attempt(tunnels.length > 0 ? { connectMs: 2000 } : {}), []];
   } catch (error) {
     // In this computer's network, a private address may belong to something else.
     const isElsewhere = error instanceof UnreachableError || error instanceof WrongClusterError;

@@ -1,3 +1,4 @@
+import { urlToHttpOptions } from 'node:url';
 import { ApiError, urlOfAddress } from '@muster/client';
 import type { IdentityBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
@@ -13,6 +14,7 @@ import type { Network } from './network.ts';
 import { intactMembershipOf } from './plan.ts';
 import type { ClusterFacts, SetupWishes } from './plan.ts';
 import { probeHost } from './probe.ts';
+import { isOpen } from './visitors.ts';
 
 interface LoginSetup extends Pick<Network, 'hosts' | 'first'> {
   readonly context: CommandContext;
@@ -53,6 +55,8 @@ export async function saveLogin({
     const all = {
       addresses: [...before.addresses, ...ways.addresses],
       tunnels: [...members, ...others],
+      // Otherwise, the login would depend on a new host that happens to have no firewall.
+      needsTunnels: before.tunnels.length > 0 && !(await reachesAllDirectly(ways.addresses)),
     };
     try {
       return await readdressLogin(context, all, { ...options, name });
@@ -66,6 +70,16 @@ export async function saveLogin({
   await withToken(first.host, ['admin', user], (token) =>
     logIn(context, { ...ways, token }, { ...options, name: name ?? options.name }),
   );
+}
+
+export async function reachesAllDirectly(urls: readonly string[]): Promise<boolean> {
+  const answers = await Promise.all(
+    urls.map((url) => {
+      const { hostname, port } = urlToHttpOptions(new URL(url));
+      return isOpen(hostname ?? '', Number(port ?? 443), false);
+    }),
+  );
+  return answers.every(Boolean);
 }
 
 /** Certificates are revoked by name, so each computer needs a name of its own. */

@@ -29,7 +29,11 @@ async function addressForVisitors({ addresses, host }: PlannedHost): Promise<str
   return addresses.find((each) => isIPv4(each) && isPublicAddress(each)) ?? host.networkName();
 }
 
-async function isOpen(host: string, port: number, acceptsRefusal: boolean): Promise<boolean> {
+export async function isOpen(
+  host: string,
+  port: number,
+  acceptsRefusal: boolean,
+): Promise<boolean> {
   const socket = connect({ host, port, signal: AbortSignal.timeout(5000) });
   return once(socket, 'connect')
     .then(() => true)
