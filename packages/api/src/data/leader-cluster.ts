@@ -47,7 +47,7 @@ export function leaderCluster(task: OperationTask): DataCluster {
       planDataRestore(withoutOwnRecord(), explainer, name, machine),
     writeUnits: async (requests) => {
       const results = await operation.write((units) =>
-        writeUnits({ ...context, units }, requests, originOf(task)),
+        writeUnits({ ...context, units, isDataOperation: true }, requests, originOf(task)),
       );
       return awaitWritten(task, results);
     },

@@ -125,3 +125,30 @@ test.each([
   await move();
   expect((await claim()).record.id === 'first').toBe(isKept);
 });
+
+test('nobody starts a unit that a restore has stopped, until the restore has ended', async () => {
+  const start = () => client.writeUnits([{ name: db, desiredState: 'launched' }]);
+  await move();
+  await client.writeUnits([{ name: db, desiredState: 'inactive' }]);
+  await (await claim()).save({ kind: 'restore', phase: 'switching' });
+  await expect(start()).rejects.toMatchObject({ code: 'not-now' });
+  await client.cancelDataOperation(db, true);
+  await caughtUp();
+  expect((await start()).units).toMatchObject([{ name: db }]);
+});
+
+test('an apply that changes a unit which a move has stopped needs force', async () => {
+  const file = '[Service]\nExecStart=/bin/db2\nStateDirectory=db\n[X-Fleet]\nSticky=yes\n';
+  const refusals = async (name: string, force = false) => {
+    const units = [{ name, file, desiredState: 'launched' as const }];
+    return (await client.planProject('shop', { units, adopt: true, force })).refusals;
+  };
+  await move();
+  expect(await refusals(db)).toEqual([]);
+  await (await claim()).save({ phase: 'stopped' });
+  expect(await refusals(db)).toEqual([
+    expect.stringContaining('a move of data has stopped db.service'),
+  ]);
+  expect(await refusals(db, true)).toEqual([]);
+  expect(await refusals('other.service')).toEqual([]);
+});

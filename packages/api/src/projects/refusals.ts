@@ -24,6 +24,7 @@ import type { RolloutForecast } from './placements.ts';
 import { containerCheck } from '../units/container-refusals.ts';
 import { onceOptionProblem } from '../units/once-files.ts';
 import { pinnedMachineName } from '../units/sticky-files.ts';
+import { stoppedForDataRefusal } from '../units/stopped-for-data.ts';
 import { unitFilesInUse, withLastHealthyVersions } from '../limits/live-files.ts';
 import { quotaRefusals, projectQuotaUsage } from '../limits/quota.ts';
 import { confinedResourceConflict, projectNameConflict } from '../limits/violations.ts';
@@ -49,10 +50,19 @@ export function reasonsToRefuseApply(
     ...(draft.next.isNeeded
       ? decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals
       : []),
+    stoppedForData(draft),
     beyondBudget(draft, forecast),
     tooMany(draft, first),
   ];
   return reasons.filter((reason) => reason !== null);
+}
+
+/** The rollout would start the units again, which fails their move or restore. */
+function stoppedForData({ snapshot, due, destroyed, request }: RevisionDraft): string | null {
+  if (request.force === true || request.units === undefined) return null;
+  const names = [...due.map(({ name }) => name), ...destroyed];
+  const refusal = stoppedForDataRefusal(snapshot, names, ['move', 'restore']);
+  return refusal && `${refusal}, or say --force`;
 }
 
 function ignoredFile({ snapshot, due, wanted }: RevisionDraft): string | null {

@@ -32,6 +32,7 @@ import type {
   UnitWriteContext,
   UnitWriteDecision,
 } from './decide-unit-write.ts';
+import { assertNotBeingRestored } from './stopped-for-data.ts';
 import { assertAllowedDuringHold } from './held-requests.ts';
 import type { LiveStateOptions } from './live-states.ts';
 import { noPlacements, readPlacements } from './unit-placements.ts';
@@ -50,7 +51,7 @@ type Settled = Exclude<UnitWriteDecision, { type: 'refused' }>;
  * @throws {StoreUnavailableError} when it is not known what was stored
  */
 export async function writeUnits(
-  options: LiveStateOptions,
+  options: LiveStateOptions & { readonly isDataOperation?: true },
   requests: readonly UnitWriteRequest[],
   origin: Origin,
 ): Promise<readonly UnitWriteResultBody[]> {
@@ -78,6 +79,8 @@ export async function writeUnits(
     // unit that is refused later was changed by another client, so its result is a conflict.
     if (attempt === 1) {
       assertNoUnitRefusals(problemsOf(decided, reader));
+      if (!options.isDataOperation)
+        await assertNotBeingRestored(registry, remaining, (name) => stored.get(name)?.file);
       warnings = await validateWritesInCluster(registry, decided, stored);
     } else {
       // Check again, because a unit destroyed meanwhile would now be recreated from its template.
