@@ -44,7 +44,13 @@ export async function saveLogin({
         };
       }),
   );
-  const ways = { addresses: members.map(({ url }) => url), tunnels: members };
+  const addresses = members.map(({ url }) => url);
+  // Without tunnels, the login would depend on the one server that happens to have no firewall.
+  const ways = {
+    addresses,
+    tunnels: members,
+    needsTunnels: !(await reachesAllDirectly(addresses)),
+  };
   const [name] =
     [...logins].find(
       ([each, cluster]) => cluster === members[0]?.cluster && each === (options.name ?? each),
@@ -55,8 +61,7 @@ export async function saveLogin({
     const all = {
       addresses: [...before.addresses, ...ways.addresses],
       tunnels: [...members, ...others],
-      // Otherwise, the login would depend on a new host that happens to have no firewall.
-      needsTunnels: before.tunnels.length > 0 && !(await reachesAllDirectly(ways.addresses)),
+      needsTunnels: before.tunnels.length > 0 && ways.needsTunnels,
     };
     try {
       return await readdressLogin(context, all, { ...options, name });
