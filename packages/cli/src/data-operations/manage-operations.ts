@@ -46,7 +46,7 @@ export async function cancelOperation(
   if (!force) {
     const request = { kind, unit, to, nameOf, timeout };
     const { state, error } = await followOperation(context, request, { operation, revision });
-    if (state.phase !== 'over') throw error;
+    if (state.phase !== 'over' && error !== undefined) throw error;
     return terminal.print(`The ${kind} of ${unit} is canceled.`);
   }
   terminal.print(

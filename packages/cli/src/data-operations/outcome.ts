@@ -15,7 +15,7 @@ export interface DataOutcome {
   /** The units that were launched at the end, also after a failure. */
   readonly launched: readonly string[];
   readonly revision: number;
-  readonly error?: unknown;
+  readonly error?: Error | undefined;
 }
 
 export function progressText({ kind, to, nameOf }: DataRequest, bytes: number): string {

@@ -101,14 +101,15 @@ class ClientHost implements DataOperationHost {
   /** It never rejects. */
   async run(earlier: DataOperationState | null): Promise<DataOutcome> {
     const procedure = this.#state.kind === 'move' ? new DataMove(this) : new DataRestore(this);
-    let error: unknown;
+    let error: Error | undefined;
     try {
       // Without `replace`, the write fails if another musterctl has just begun the same operation.
       if (earlier?.to !== this.#state.to) await this.#write(this.#state, earlier !== null);
       await this.#lock(procedure, earlier === null);
       await procedure.run();
     } catch (cause) {
-      error = this.canceled.aborted ? new InterruptedError('interrupted') : cause;
+      const failure = cause instanceof Error ? cause : new Error(String(cause));
+      error = this.canceled.aborted ? new InterruptedError('interrupted') : failure;
     }
     procedure.unlock();
     this.#progress.close();
