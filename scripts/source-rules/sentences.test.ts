@@ -13,7 +13,13 @@ const otherTexts: Exceptions = {
   'cli/commands/units/status.ts': [1, "systemctl's output"],
   'cli/connection/ssh-stream.ts': [4, 'the error output of ssh and of the command that it runs'],
   'project-files/directory/read-text.ts': [1, 'a pointer file of Git LFS'],
+  'cli/setup/host-steps.ts': [1, 'a command line of ufw'],
+  'cli/setup/ufw.ts': [1, 'a command line of ufw'],
   'cli/sync/git.ts': [1, "git's errors"],
+  'data/operations/step-runner.ts': [
+    1,
+    "a step's error output, which is only escaped line by line",
+  ],
   'ingress/haproxy/commands.ts': [1, "HAProxy's answer to `show acl`"],
   'ingress/haproxy/config-file.ts': [
     2,
