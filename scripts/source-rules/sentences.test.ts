@@ -16,10 +16,6 @@ const otherTexts: Exceptions = {
   'cli/setup/host-steps.ts': [1, 'a command line of ufw'],
   'cli/setup/ufw.ts': [1, 'a command line of ufw'],
   'cli/sync/git.ts': [1, "git's errors"],
-  'data/operations/step-runner.ts': [
-    1,
-    "a step's error output, which is only escaped line by line",
-  ],
   'ingress/haproxy/commands.ts': [1, "HAProxy's answer to `show acl`"],
   'ingress/haproxy/config-file.ts': [
     2,
@@ -52,7 +48,7 @@ const otherTexts: Exceptions = {
 
 /** These know no wording, work with the text of any version, and only arrange what is shown. */
 const forDisplay: Exceptions = {
-  'cli/data-move/step-runner.ts': [1, "indents the lines of a step's error output"],
+  'data/operations/step-runner.ts': [1, "indents the lines of a step's error output"],
   'cli/units/verify-unit.ts': [3, "finds the line of a message by the file's own option names"],
   'core/status/unit-problems.ts': [1, 'shows problems as one if only their units differ'],
   'core/text/group-reasons.ts': [1, 'shows texts as one if only their numbers differ'],

@@ -275,7 +275,7 @@ describe('requests to the cluster', () => {
 test('every operand and every option value has a source or is listed as free text', async () => {
   const free =
     '--port --listen --memory --cpus --units --ports --connect --host --hosts --deny-addresses ' +
-    '--disk --snapshot ' +
+    '--disk --snapshot --retry ' +
     '--env --share --address --etcd --wait --branch --tag --commit --path --profile --install ' +
     '--endpoint --timeout --tunnel --ssh-username --ssh-timeout --ssh-port --block-attempts ' +
     '--lines --since --until --grep --after --driver --etcd-key-prefix --request-timeout ' +
