@@ -180,7 +180,14 @@ describe('interruptions', () => {
 
 test("a move of 1 GB costs no lease, and musterd's memory does not grow with the data", async () => {
   await makeLeader(cluster, 3, [1, 2, 3]);
-  const leases = async () => (await lab.etcdctl(1, 'lease', 'list')).split('\n').sort();
+  // etcd also has unused leases from the earlier restarts of musterd, which expire meanwhile.
+  const leasesOf = async (...keys: string[]): Promise<string[]> =>
+    (await lab.etcdctl(1, 'get', '--write-out=fields', ...keys)).match(/^"Lease" : [1-9]\d*/gm) ??
+    [];
+  const leases = async () => [
+    ...(await leasesOf('--prefix', '/muster/machine/')),
+    ...(await leasesOf('/muster/leader')),
+  ];
   const peakMb = async (machine: number): Promise<number> => {
     const status = '/proc/$(systemctl show -P MainPID musterd)/status';
     return Number(await lab.sh(machine, `awk '/VmHWM/ { print int($2 / 1024) }' ${status}`));
@@ -193,6 +200,7 @@ test("a move of 1 GB costs no lease, and musterd's memory does not grow with the
     return Promise.all([1, 2, 3].map(peakMb));
   };
   const before = await leases();
+  expect(before).toHaveLength(4);
   const small = await moveAndMeasure(200);
   const [large] = await Promise.all([
     moveAndMeasure(1000),
