@@ -22,7 +22,7 @@ export interface HostFacts {
   readonly isUpgrading: boolean;
   /** The ports of the proxy on which another program listens. */
   readonly takenPorts: readonly number[];
-  /** Those of the ports 80 and 443 on which muster's proxy listens. */
+  /** The ports on which muster's proxy listens, out of 80 and 443. */
   readonly proxyPorts: readonly number[];
   /** The web servers that do not run now, but are enabled. */
   readonly stoppedWebServers: readonly string[];

@@ -25,7 +25,7 @@ export const dataOperationResults = ['done', 'failed', 'canceled', 'abandoned'] 
 /** The leader runs the steps of an operation in a unit whose name begins so. */
 export const dataOperationHelperPrefix = 'muster-data-operation-';
 
-/** What the procedure of a move or restore needs in order to continue after an interruption. */
+/** The state that a move or restore needs in order to continue after an interruption. */
 export interface DataOperationState {
   readonly kind: (typeof dataOperationKinds)[number];
   readonly unit: string;

@@ -5,7 +5,7 @@ export interface EnvironmentFileFinding {
   readonly line: number;
   /** Null if the line has no evident name, because its text may then be a part of a secret. */
   readonly variable: string | null;
-  /** What happens, and the remedy. It never quotes the file. */
+  /** A description of the problem and its remedy. It never quotes the file. */
   readonly problem: string;
   /** systemd prints the line, with its value, in the journal. */
   readonly isLogged: boolean;

@@ -77,7 +77,7 @@ export interface DataCluster {
   awaitMove(name: string, afterRevision: number): Promise<string | undefined>;
 }
 
-/** What a move or restore needs from the program that carries it out. */
+/** The services that a move or restore needs from the program that carries it out. */
 export interface DataOperationHost {
   readonly cluster: DataCluster;
   readonly clock: Pick<Clock, 'now'>;

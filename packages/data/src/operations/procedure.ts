@@ -18,7 +18,7 @@ export interface LockedMachine<Step extends string> {
   ): Promise<string>;
 }
 
-/** What a move and a restore have in common: the locks of the machines, retries and giving up. */
+/** The base class of moves and restores. It handles the machines' locks, retries and failures. */
 export abstract class DataProcedure<Step extends string> {
   protected readonly host: DataOperationHost;
   readonly #locked = new Map<string, { machine: LockedMachine<Step>; unlock: () => void }>();
