@@ -52,7 +52,7 @@ export interface Capacity {
  * - 20: `lastSuccess` in `timer/<unit>`, and `diskBytes` in `limits/<project>`
  * - 21: `data-operation/<unit>`, `RouteAlert=` in routes, failovers in placements, and the packages of `setup`
  */
-export const recordVersion = 21;
+export const recordVersion = 22;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so
