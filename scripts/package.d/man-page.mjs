@@ -26,8 +26,13 @@ function adapt(text) {
     );
 }
 
+// The manual has the unit options on two pages.
+const continuation =
+  section === '5'
+    ? readFileSync('docs/reference/ingress-options.md', 'utf8').replace(/^[^]*?(?=\n## )/, '')
+    : '';
 // Every second part is a code block.
-const parts = readFileSync(source, 'utf8')
+const parts = (readFileSync(source, 'utf8') + continuation)
   .replace(/^[^]*?^# .*/m, '')
   .split(/^( *```[^]*?^ *```)$/m)
   .map((part, index) => (index % 2 === 0 ? adapt(part) : part));

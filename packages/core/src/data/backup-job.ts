@@ -58,12 +58,16 @@ export function generateBackupUnits(
     currentFactsOf(all, name).isOneshot &&
     lastOption(currentFileOf(all, name), 'Service', 'ExecStop') === null;
   const services = writers.filter((name) => !isJob(name)).join(' ');
+  const excludes = dataDirectoriesOf(all, unit)
+    .filter(isPlainDataPath)
+    .flatMap((directory) => policy.excludes.map((path) => `${directory}/${path}`));
   const service = [
     `[Unit]\nDescription=Backup of ${unit}\nAfter=network-online.target ${services}`,
     '[Service]\nType=oneshot\nTimeoutStartSec=1d\nNice=10',
     `EnvironmentFile=/run/credstore/${backupSecretOf(project)}`,
     `Environment="MUSTER_SERVICES=${services}"`,
     `Environment="MUSTER_JOBS=${writers.filter(isJob).join(' ')}"`,
+    ...(excludes.length === 0 ? [] : [`Environment="MUSTER_EXCLUDES=${excludes.join(' ')}"`]),
     `ExecStart=/bin/bash ${dataScriptDirectory}/backup ${clusterId} ${unit} ${policy.method} ${paths.join(' ')}`,
     `[X-Fleet]\nMachineOf=${unit}\n[X-Backup]`,
     ...paths.map((path) => `Path=${path}`),

@@ -35,6 +35,8 @@ const firstVersions = {
   routeReuse: 19,
   errorLimit: 19,
   unitData: 20,
+  backupExclude: 22,
+  restoreOptions: 22,
   dataOperations: 21,
   failoverHistory: 21,
   routeAlert: 21,

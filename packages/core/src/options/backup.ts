@@ -6,13 +6,14 @@ import {
   parseSystemdBoolean,
 } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
-import { fleetSection, lastFleetLine } from './option-values.ts';
+import { fleetSection, lastFleetLine, splitWords } from './option-values.ts';
 
 export const backupOptionNames = [
   'Backup',
   'BackupStop',
   'BackupCommand',
   'RestoreCommand',
+  'BackupExclude',
 ] as const;
 
 /** The files are copied while the units are `stopped`, after a `dump`, or `live` without either. */
@@ -25,6 +26,8 @@ export interface BackupPolicy {
   /** Both commands are lines for `sh`. */
   readonly backupCommand: string | null;
   readonly restoreCommand: string | null;
+  /** These paths are relative to each state directory and named volume of the unit. */
+  readonly excludes: readonly string[];
 }
 
 /** Returns null if the unit has no `Backup=`, or `Backup=no`. */
@@ -35,7 +38,15 @@ export function readBackupPolicy(file: UnitFile): BackupPolicy | null {
   const restoreCommand = lastOption(file, fleetSection, 'RestoreCommand');
   const otherwise = isSystemdTrue(lastFleetLine(file, 'BackupStop')) ? 'stopped' : 'live';
   const method = backupCommand === null ? otherwise : 'dump';
-  return { calendar, method, backupCommand, restoreCommand };
+  const excludes = optionValues(file, fleetSection, 'BackupExclude')
+    .flatMap(splitWords)
+    .map((path) => path.replace(/(?<=[^/])\/$/, ''));
+  return { calendar, method, backupCommand, restoreCommand, excludes };
+}
+
+/** Whether a path stays inside its directory, and means the same to systemd, restic and du. */
+function isPlainRelativePath(path: string): boolean {
+  return path.split('/').every((part) => /^(?!\.\.?$)[\w.@+-]+$/.test(part));
 }
 
 /** systemd checks the details. This catches words such as `yes` and `nightly`, and time spans. */
@@ -57,7 +68,7 @@ export function checkBackupOptions(
     if (stray && stray !== 'Backup') warnings.push(`${stray}= has no effect without Backup=`);
     return { problems: [], warnings };
   }
-  const { calendar, method, backupCommand, restoreCommand } = policy;
+  const { calendar, method, backupCommand, restoreCommand, excludes } = policy;
   const stop = lastFleetLine(file, 'BackupStop');
   const problems = [
     !calendarPattern.test(calendar) &&
@@ -70,6 +81,11 @@ export function checkBackupOptions(
       `BackupStop=${stop} cannot be used with BackupCommand=: choose one`,
     (backupCommand === null) !== (restoreCommand === null) &&
       'BackupCommand= writes a dump and RestoreCommand= loads it: give both',
+    ...excludes.map(
+      (path) =>
+        !isPlainRelativePath(path) &&
+        `BackupExclude=${path} is no path inside the state directory: write one such as data/cache, with only letters, digits and "_.@+-"`,
+    ),
   ].filter((problem) => problem !== false);
   if (method === 'live' && stop === null)
     warnings.push(

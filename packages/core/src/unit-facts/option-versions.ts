@@ -39,6 +39,7 @@ const optionVersions: readonly OptionVersion[] = [
   { feature: 'errorLimit', options: ['RouteErrorLimit'] },
   { feature: 'routeAlert', options: ['RouteAlert'] },
   { feature: 'unitData', options: ['Backup', 'DiskMax'] },
+  { feature: 'backupExclude', options: ['BackupExclude'] },
   { feature: 'checks', describe: ({ checksOption: option }) => option && `has ${option}=` },
 ];
 

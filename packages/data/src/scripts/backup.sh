@@ -2,6 +2,7 @@
 # The job of Backup=. Needs directories.sh and restic.sh.
 # Arguments: the cluster's id, the unit, the method (live, dump or stopped), and the directories.
 # MUSTER_SERVICES and MUSTER_JOBS name the services and the oneshots that write to the directories.
+# MUSTER_EXCLUDES, if it is set, has the public paths of BackupExclude=.
 # Jobs that earlier versions have stored call this script, so none of that may change.
 #
 # A snapshot keeps the tag "draft" until it is known to be complete, and no restore takes a draft.
@@ -17,6 +18,11 @@ readonly RUN_ID
 readonly HOLD_UNIT=muster-hold-$RUN_ID.service
 # restic ends with this status if a file has vanished or cannot be read.
 readonly INCOMPLETE=3
+# Both restic and du take these options.
+EXCLUDES=()
+for excluded in ${MUSTER_EXCLUDES:-}; do
+  EXCLUDES+=("--exclude=$excluded" "--exclude=$(private_path "$excluded")")
+done
 
 # The units
 
@@ -172,7 +178,7 @@ series_id() {
 # Returns restic's status. The draft's id is hidden, because it changes with the tags.
 save_draft() {
   local tag=$1 time_limit=$2
-  local -a backup=(restic backup --host "$CLUSTER" --tag "draft,$tag")
+  local -a backup=(restic backup --host "$CLUSTER" --tag "draft,$tag" "${EXCLUDES[@]}")
   shift 2
   if [[ $time_limit != unlimited ]]; then
     backup=(timeout "$time_limit" "${backup[@]}")
@@ -196,7 +202,7 @@ expire_snapshots() {
 finish_backup() {
   local series=$1 tag=$2 kib id
   shift 2
-  kib=$(size_in_kib -c --apparent-size "$@" | tail -n 1)
+  kib=$(size_in_kib -c --apparent-size "${EXCLUDES[@]}" "$@" | tail -n 1)
   restic tag -q --host "$CLUSTER" --tag "$tag" \
     --set "series=$series,method=$METHOD,kib=$kib,run=$tag"
   # "restic tag" also ends with status 0 if it could not change the snapshot.
