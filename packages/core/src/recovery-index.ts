@@ -41,6 +41,7 @@ export type {
 export {
   describeRevocations,
   restoreHoldStates,
+  isOwnHistory,
   isRestorePending,
   keptCopyNote,
   RestoreHeldError,

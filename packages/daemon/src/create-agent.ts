@@ -74,7 +74,7 @@ function assembleAgent(
   const log = context.log.child({ component: 'agent' });
   const { systemd, outage } = connectSystemd(context);
   const shared = { registry: registry.agent, clock, log };
-  const environment = new MachineEnvUpdater(config.runtime, { ...shared, machine });
+  const environment = new MachineEnvUpdater(config, { ...shared, machine });
   const checkpoints = openCheckpointStore(config, machine.bootId, log);
   const openView = () => registry.units.cluster();
   const retirement = new DisabledAgentEvictor({ ...shared, openView, systemd, checkpoints });

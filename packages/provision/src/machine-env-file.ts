@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { Mutex } from '@muster/core';
-import type { AgentRegistry, Log, Machine, OperatorMetadata } from '@muster/core';
+import { Mutex, snapshotOrNull } from '@muster/core';
+import type { AgentRegistry, AgentSnapshot, Log, Machine, OperatorMetadata } from '@muster/core';
 import { readFileIfPresent, writeFileAtomically } from '@muster/host';
 import type { MachineSelfReport } from '@muster/registry';
 
@@ -29,6 +29,11 @@ export function formatMachineEnvFile(
   return [...variables].map(([name, value]) => `${name}=${quote(value)}\n`).join('');
 }
 
+function formatRestoreVariables({ restore }: AgentSnapshot): string {
+  if (restore === undefined) return '';
+  return `MUSTER_RESTORE_ID=${quote(restore.id)}\n${restore.isTrial ? 'MUSTER_TRIAL="yes"\n' : ''}`;
+}
+
 /** systemd.exec(5) gives only these four characters a meaning inside double quotes. */
 function quote(value: string): string {
   return `"${value.replaceAll(/["\\`$]/g, '\\$&')}"`;
@@ -47,19 +52,25 @@ export async function writeMachineEnvFile(path: string, content: string): Promis
  */
 export class MachineEnvUpdater {
   readonly #path: string;
-  readonly #registry: AgentRegistry;
+  readonly #restorePath: string;
+  #restoreVariables: string | null = null;
+  readonly #registry: Pick<AgentRegistry, 'snapshot'>;
   readonly #log: Log;
   #machine: MachineSelfReport;
   /** The inputs of the last successful write. */
-  #written: { machine: MachineSelfReport; settings: OperatorMetadata | null } | null = null;
+  #written: {
+    machine: MachineSelfReport;
+    settings: OperatorMetadata | null;
+    restore: string;
+  } | null = null;
   readonly #mutex = new Mutex();
 
-  /** @param runtime - the runtime directory, which contains the file */
   constructor(
-    runtime: string,
-    parts: { registry: AgentRegistry; machine: MachineSelfReport; log: Log },
+    { runtime, state }: { readonly runtime: string; readonly state: string },
+    parts: { registry: Pick<AgentRegistry, 'snapshot'>; machine: MachineSelfReport; log: Log },
   ) {
     this.#path = join(runtime, 'machine.env');
+    this.#restorePath = join(state, 'last-restore.env');
     this.#machine = parts.machine;
     this.#registry = parts.registry;
     this.#log = parts.log;
@@ -83,12 +94,28 @@ export class MachineEnvUpdater {
     try {
       const machine = this.#machine;
       const settings = this.#settings();
-      if (this.#written?.machine === machine && this.#written.settings === settings) return;
-      await writeMachineEnvFile(this.#path, formatMachineEnvFile(machine, settings));
-      this.#written = { machine, settings };
+      const restore = await this.#rememberRestore();
+      const last = this.#written;
+      if (last?.machine === machine && last.settings === settings && last.restore === restore)
+        return;
+      await writeMachineEnvFile(this.#path, formatMachineEnvFile(machine, settings) + restore);
+      this.#written = { machine, settings, restore };
     } catch (err) {
       this.#log.warn({ err }, 'machine.env cannot be written');
     }
+  }
+
+  /** The variables are kept on disk, because a trial stays one when its units boot without etcd. */
+  async #rememberRestore(): Promise<string> {
+    this.#restoreVariables ??= (await readFileIfPresent(this.#restorePath)) ?? '';
+    const snapshot = snapshotOrNull(this.#registry);
+    const current = snapshot === null ? this.#restoreVariables : formatRestoreVariables(snapshot);
+    if (current === this.#restoreVariables) return current;
+    this.#restoreVariables = current;
+    await writeFileAtomically(this.#restorePath, current, 0o600).catch((err: unknown) =>
+      this.#log.warn({ err }, 'last-restore.env cannot be written'),
+    );
+    return current;
   }
 
   #settings(): OperatorMetadata | null {

@@ -117,6 +117,7 @@ export class EtcdAgentRegistry implements AgentRegistry {
     return {
       ...(acceptedAt === undefined ? {} : { acceptedAt }),
       ...(acceptedAt === undefined || keepsNoUnits === true ? {} : { keepsUnits: true }),
+      ...(restore === null ? {} : { restore }),
       ...(isOnHold(restore) ? { isOnHold: true } : {}),
       ...(restore?.hold === 'over' ? { holdEndedAt: restore.modRevision } : {}),
       ...(released.length === 0 ? {} : { released: new Set(released.map(([unit]) => unit)) }),

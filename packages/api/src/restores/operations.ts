@@ -194,7 +194,7 @@ function renderRestore(snapshot: ClusterSnapshot, refusal: string | null): Resto
   const known = [...(restore?.machines ?? []), ...machines.values()];
   const common = {
     revision,
-    restore: restore && pickDefined(restore, ['id', 'savedAt', 'at', 'hold']),
+    restore: restore && pickDefined(restore, ['id', 'savedAt', 'at', 'isTrial', 'hold']),
     hostnames: Object.fromEntries(known.map(({ id, hostname }) => [id, hostname])),
     credentials: keptCredentials(snapshot),
   };

@@ -3,6 +3,7 @@ import type { Assignment } from '../model/assignment.ts';
 import type { OperatorMetadata } from '../model/machine.ts';
 import type { Revision } from '../model/unit.ts';
 import type { UnitState } from '../model/unit-state.ts';
+import type { Restore } from '../recovery/restore.ts';
 import type { Unsubscribe } from '../runtime/clock.ts';
 
 /** Everything that an agent decides from, at one revision of etcd. */
@@ -17,6 +18,8 @@ export interface AgentSnapshot {
   readonly acceptedAt?: Revision;
   /** Units from before `acceptedAt` are kept if the assignments would stop or restart them. */
   readonly keepsUnits?: true;
+  /** The cluster's latest restore. Absent if there was none. */
+  readonly restore?: Pick<Restore, 'id' | 'at' | 'isTrial'>;
   /** The hold after a restore is in effect, so the agent starts, stops and restarts nothing. */
   readonly isOnHold?: true;
   /** The revision at which the last hold ended. Absent if there was none, or it is in effect. */

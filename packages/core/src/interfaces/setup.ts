@@ -52,6 +52,8 @@ export interface RestoreRequest extends Omit<RecoverRequest, 'verb'> {
   readonly identityFiles: readonly string[];
   /** The logins and machines that are revoked before the API opens. */
   readonly revoke: readonly string[];
+  /** Makes a separate cluster for a rehearsal, which has only these projects. */
+  readonly trial?: { readonly projects: readonly string[] };
   readonly isDryRun: boolean;
 }
 

@@ -73,6 +73,8 @@ export interface Restore {
   readonly revocations?: RestoredRevocations;
   /** The operator used `--new-keys`, so the restore has replaced the certificate authorities. */
   readonly hasNewKeys?: true;
+  /** The cluster is a rehearsal beside production, so it writes no backups and orders no certificates. */
+  readonly isTrial?: true;
   readonly hold: RestoreHoldState;
   /** Who confirmed `musterctl accept`. Absent until the restore is accepted. */
   readonly acceptedBy?: Origin;
@@ -84,6 +86,18 @@ export interface Restore {
 /** Whether no unit may be placed, started or stopped because of a restore. */
 export function isRestorePending(restore: Restore | null): boolean {
   return restore !== null && restore.hold !== 'over';
+}
+
+/**
+ * Whether a cluster has taken a snapshot itself, or has inherited it. A restore keeps the cluster's
+ * id, so other snapshots with that id come from a second copy of the cluster.
+ * @param snapshot - its time, and the id of the latest restore of the cluster that took it
+ */
+export function isOwnHistory(
+  snapshot: { readonly at: number; readonly restore?: string | undefined },
+  restore: Pick<Restore, 'id' | 'at'> | null,
+): boolean {
+  return snapshot.restore === restore?.id || (restore !== null && snapshot.at < restore.at);
 }
 
 /** Whether the write with this etcd revision was made during the hold after the restore. */

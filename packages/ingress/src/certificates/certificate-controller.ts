@@ -113,6 +113,7 @@ export class CertificateController {
     });
     if (correction) await writeRoute(access, correction);
     else if (internal) await this.#issueInternal(access, attempt(internal, 'internal'));
+    else if (snapshot.restore?.isTrial) return false;
     else if (next && !this.#isOrdering)
       await this.#begin(access, attempt(next, proxy.certificates));
     else if (snapshot.acme === null) return false;

@@ -31,6 +31,7 @@ import { reportNewKeys } from './report-new-keys.ts';
 import { stageNewServer } from './stage-server.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { stageSnapshot } from './stage-snapshot.ts';
+import { stageTrial } from './stage-trial.ts';
 import { surveyCluster, withEtcdAdmin } from './survey.ts';
 import { readPendingRestore, switchToStagedFiles } from './switch-files.ts';
 import type { RestoreServiceControl } from './switch-files.ts';
@@ -54,6 +55,7 @@ export async function restore(
   const file = request.verb === 'restore' ? request.file : null;
   const isDryRun = request.verb === 'restore' && request.isDryRun;
   const revoke = request.verb === 'restore' ? request.revoke : [];
+  const trial = trialFlags(request.verb === 'restore' ? request.trial?.projects : undefined);
   const interrupted = await readPendingRestore(state);
   if (interrupted === null) {
     const place = { directory: restoreWorkDirectory(state), etcd: etcdProgram() };
@@ -65,6 +67,7 @@ export async function restore(
   } else if (
     interrupted.file !== file ||
     isDryRun ||
+    trial !== trialFlags(interrupted.trialProjects) ||
     revoke.some((name) => !interrupted.revoke?.includes(name)) ||
     (request.hasNewKeys && !interrupted.hasNewKeys)
   ) {
@@ -72,12 +75,16 @@ export async function restore(
     const flag = interrupted.hasNewKeys === true ? ' --new-keys' : '';
     const names = (interrupted.revoke ?? []).map((name) => ` --revoke ${name}`).join('');
     throw new SetupError(
-      `"musterctl ${command}${flag}${names}" was interrupted here; run that again first`,
+      `"musterctl ${command}${flag}${names}${trialFlags(interrupted.trialProjects)}" was interrupted here; run that again first`,
     );
   }
   const mark = await readPendingRestore(state);
   if (mark !== null) await switchToStagedFiles(setup, { state, mark, services });
   if (!isDryRun) await awaitAndReportRestore(setup);
+}
+
+function trialFlags(projects: readonly string[] | undefined): string {
+  return projects === undefined ? '' : [' --trial', ...projects].join(' --project ');
 }
 
 async function fromBackup(
@@ -101,8 +108,10 @@ async function fromBackup(
   const snapshot = unpacked.snapshotPath;
   if (!request.isDryRun) {
     const backup = { ...unpacked, file };
-    const options = { isForced, hasNewKeys, revoke };
-    return stageNewServer(setup, place, { snapshot, prefix, server, ...options, backup });
+    const source = { snapshot, prefix, server, isForced, hasNewKeys, revoke, backup };
+    return request.trial === undefined
+      ? stageNewServer(setup, place, source)
+      : stageTrial(setup, place, { ...source, trialProjects: request.trial.projects });
   }
   step('opening the data');
   const now = clock.now();
@@ -179,7 +188,7 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
     for (const line of missingBundlesWarning(saved, await listStoredBundles(state))) say(line);
     return;
   }
-  const { revocations } = saved.restore;
+  const { revocations, isTrial } = saved.restore;
   const machines = saved.restore.machines.filter(({ id }) => !revocations?.carried.includes(id));
   const follows = ({ id, role, address: at }: MachineInBackup): boolean =>
     role === 'worker' && at !== null && !lockedOut.has(id);
@@ -189,7 +198,7 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
   const joining = away.filter((each) => !follows(each) && !tooOld.includes(each));
   const join = `"musterctl join ${address}"`;
 
-  say(`${facts.hostname} (${address}) is the only server now.`);
+  say(`${facts.hostname} (${address}) is the only server ${isTrial ? 'of the trial' : 'now'}.`);
   say(
     `${describeReturnedMachines(machines, back)} No unit changes before "musterctl accept".`.trim(),
   );

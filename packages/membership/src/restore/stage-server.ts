@@ -29,13 +29,14 @@ import {
 import { writePendingRestore } from './work-directory.ts';
 
 /** The data to restore, which comes from a backup or from this server's own etcd. */
-interface Source {
+export interface RestoreSource {
   readonly snapshot: string;
   readonly prefix: string;
   readonly server: RestoreTargetMachine;
   readonly isForced: boolean;
   readonly hasNewKeys: boolean;
   readonly revoke?: readonly string[];
+  readonly trialProjects?: readonly string[];
   /** Null if the data is this server's own. */
   readonly backup: (UnpackedBackup & { readonly file: string }) | null;
 }
@@ -44,7 +45,7 @@ interface Source {
 export async function stageNewServer(
   setup: Setup,
   place: RestoreWorkspace,
-  source: Source,
+  source: RestoreSource,
 ): Promise<void> {
   const { config, membership, clock, step } = setup;
   const { prefix, server, hasNewKeys, backup } = source;
@@ -106,7 +107,7 @@ export async function stageNewServer(
 /** Makes this machine the only server in the staged data, and returns the record of the restore. */
 async function takeOver(
   setup: Setup,
-  source: Source,
+  source: RestoreSource,
   staged: RestoredEtcdData,
   { survey, holder, savedAt }: { survey: PreRestoreSurvey; holder: Identity; savedAt: number },
 ): Promise<Omit<Restore, 'modRevision'>> {
@@ -118,7 +119,8 @@ async function takeOver(
   const facts = { id, fileHash, firstRevision, savedAt, at: setup.clock.now(), isForced };
   const { revoked, summary: revocations } = await findRevocations(setup, source, staged, survey);
   const state = { hold: 'held' as const, ...(hasNewKeys && { hasNewKeys }) };
-  const record = { ...facts, ...state, server: server.id, machines, revocations };
+  const trial = saved.restore?.isTrial && { isTrial: saved.restore.isTrial };
+  const record = { ...facts, ...state, ...trial, server: server.id, machines, revocations };
   await makeOnlyServer(staged, { restore: record, server, holder, lockedOut, revoked });
   if (survey.ownStore?.alerts !== undefined)
     await staged.data.continueAlerts(survey.ownStore.alerts);
@@ -127,7 +129,7 @@ async function takeOver(
 
 async function findRevocations(
   { config, clock }: Setup,
-  { server, revoke = [], hasNewKeys, backup }: Source,
+  { server, revoke = [], hasNewKeys, backup }: RestoreSource,
   { saved }: RestoredEtcdData,
   { reports }: PreRestoreSurvey,
 ): Promise<ReturnType<typeof carryRevocations>> {
@@ -144,7 +146,7 @@ async function findRevocations(
 
 /** A repeated restore changes nothing, so it must not seem to carry out a new `--revoke`. */
 function assertNothingToRevoke(
-  { revoke = [] }: Source,
+  { revoke = [] }: RestoreSource,
   { ownStore }: PreRestoreSurvey,
   { saved }: RestoredEtcdData,
 ): void {
@@ -161,10 +163,10 @@ function assertNothingToRevoke(
     );
 }
 
-async function markReady(
+export async function markReady(
   { config: { state }, step }: Setup,
   place: RestoreWorkspace,
-  source: Source & Pick<RestoredEtcdData, 'id' | 'isLarge'>,
+  source: RestoreSource & Pick<RestoredEtcdData, 'id' | 'isLarge'>,
 ): Promise<void> {
   const { id, prefix, server, hasNewKeys, revoke = [], backup, isLarge } = source;
   const { id: machine, address } = server;
@@ -184,6 +186,7 @@ async function markReady(
     file: backup?.file ?? null,
     hasNewKeys,
     revoke,
+    trialProjects: source.trialProjects,
     member: { name: machine, address, peers: [], token: id, quotaBytes, isLarge },
     unpacked: backup && { bundles: backup.bundles, bundlesDirectory: backup.bundlesDirectory },
   } satisfies PendingRestore);

@@ -19,6 +19,8 @@ export interface PendingRestore {
   readonly hasNewKeys?: boolean;
   /** The names of `--revoke`, which the staged data already have as revoked. */
   readonly revoke?: readonly string[];
+  /** Absent unless the command has `--trial`. */
+  readonly trialProjects?: readonly string[] | undefined;
   readonly member: EtcdMemberConfig;
   readonly unpacked: Pick<UnpackedBackup, 'bundles' | 'bundlesDirectory'> | null;
 }

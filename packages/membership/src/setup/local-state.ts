@@ -22,6 +22,7 @@ const clusterFiles = [
   'lease.json',
   'known-store.json',
   'notice.json',
+  'last-restore.env',
   'machines.json',
   'alerts.json',
   'full-backup.json',

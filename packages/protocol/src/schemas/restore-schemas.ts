@@ -65,6 +65,7 @@ export const restoreStatusResponse = snapshotResponse('Restore', {
     id: Type.String(),
     savedAt: time,
     at: time,
+    isTrial: optionalTrue('The cluster comes from `restore --trial`.'),
     hold: enumOf(restoreHoldStates, {
       description: 'The state of the scheduling pause. `accepted`: the leader is ending it.',
     }),

@@ -1,5 +1,12 @@
 import { InvalidInputError } from '@muster/core';
-import type { Authorities, Identity, Machine, ParseResult, Revision } from '@muster/core';
+import type {
+  Authorities,
+  ClusterSnapshot,
+  Identity,
+  Machine,
+  ParseResult,
+  Revision,
+} from '@muster/core';
 import type { Digest } from '@muster/core/files';
 import type { Restore } from '@muster/core/recovery';
 import { AlarmAction } from 'etcd3';
@@ -13,7 +20,9 @@ import { encodeRestore, parseRestore } from '../records/restore-codec.ts';
 import { newNonce } from '../store/nonce.ts';
 import { get, singleKeyRange, put, remove } from '../store/store.ts';
 import type { KeyRange, StoredKey } from '../store/store.ts';
+import { ClusterRecordCache } from '../view/cluster-model.ts';
 import { readAllPages } from '../view/read-pages.ts';
+import { trialWrites } from './trial-writes.ts';
 
 /** The facts about a backup's cluster that a restore needs. */
 export interface BackupClusterInfo {
@@ -31,6 +40,7 @@ export interface BackupClusterInfo {
 }
 
 const pageKeys = 1000;
+const writesPerTxn = 100;
 
 /**
  * Reads and changes restored data. Its writes are unconditional, so they are only safe while no
@@ -81,6 +91,26 @@ export class RestoredEtcdEditor {
       trees: (await all(keys.range('tree'))).map(nameOf),
       counts: { units: gets[0]?.count ?? 0, credentials: gets[1]?.count ?? 0 },
     };
+  }
+
+  /** Returns all records, as a musterd would see them. */
+  async snapshot(clusterId: string): Promise<ClusterSnapshot> {
+    const cache = new ClusterRecordCache(this.#keys);
+    cache.apply((await this.#all(this.#keys.all)).map((stored) => ({ key: stored.key, stored })));
+    return cache.snapshot(0, clusterId);
+  }
+
+  /** Leaves only the named units, gives the cluster new CAs, and removes its machines and logins. */
+  async reduceToTrial(
+    snapshot: ClusterSnapshot,
+    units: ReadonlySet<string>,
+    authorities: Authorities,
+  ): Promise<void> {
+    const keys = this.#keys;
+    const stored = (await this.#all(keys.all)).map(({ key }) => key);
+    const writes = trialWrites(keys, stored, snapshot, units);
+    writes.push(put(keys.authorities, JSON.stringify(authorities)));
+    while (writes.length > 0) await this.#store.txn({ success: writes.splice(0, writesPerTxn) });
   }
 
   /** Removes what was valid only at the time of the backup: leases, tokens and reboots. */

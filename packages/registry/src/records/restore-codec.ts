@@ -24,6 +24,7 @@ export const { encodeWithoutNonce: encodeRestore, parse: parseRestore } = single
     field.object({ carried: field.texts, reported: field.texts, isComplete: field.flag }),
   ),
   hasNewKeys: field.trueOrAbsent,
+  isTrial: field.trueOrAbsent,
   hold: field.oneOf(restoreHoldStates),
   acceptedBy: field.optional(field.origin),
   late: field.optional(field.texts),

@@ -1,13 +1,16 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
-import type { RecoverRequest } from '@muster/core/recovery';
+import type { RecoverRequest, RestoreRequest } from '@muster/core/recovery';
+import { UsageError } from '../../args/errors.ts';
 import { collectRepeatedOption } from '../../args/option-values.ts';
+import { addTrialOptions, trialProjects } from '../../args/trial-options.ts';
+import type { TrialOptions } from '../../args/trial-options.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { spawnMusterdSetup } from '../../connection/run-setup.ts';
 import { yesOption } from '../../output/confirm.ts';
 import { textFormatOption } from '../../output/print-data.ts';
 
-interface Options {
+interface Options extends TrialOptions {
   readonly address?: string;
   readonly force?: boolean;
   readonly newKeys?: true;
@@ -42,6 +45,7 @@ export function defineRestoreVerb(verb: Command, context: CommandContext): void 
     .action((file: string, options: Options) =>
       spawnMusterdSetup(context, verb, {
         ...shared(options),
+        ...trialOf(options),
         verb: 'restore',
         file: resolve(file),
         identityFiles: options.identity ?? [],
@@ -49,6 +53,17 @@ export function defineRestoreVerb(verb: Command, context: CommandContext): void 
         isDryRun: options.dryRun ?? false,
       }),
     );
+  addTrialOptions(verb);
+}
+
+function trialOf(options: Options): Pick<RestoreRequest, 'trial'> {
+  const projects = trialProjects(options);
+  if (projects === null) return {};
+  if (options.force || options.newKeys || options.revoke)
+    throw new UsageError(
+      'a trial has its own keys and leaves production alone, so it takes no --force, --new-keys or --revoke',
+    );
+  return { trial: { projects } };
 }
 
 export function defineRecoverVerb(verb: Command, context: CommandContext): void {

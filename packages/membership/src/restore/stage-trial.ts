@@ -1,0 +1,123 @@
+import { InvalidInputError } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
+import { findProxyUnit } from '@muster/core/routes';
+import type { Membership } from '@muster/host';
+import { RestoredEtcdEditor } from '@muster/registry';
+import { LocalEtcd, trustRestoredEtcd } from '@muster/servers';
+import { createAuthorities, etcdUserOf } from '@muster/trust';
+import { clusterIdOfLocalUnits } from '../setup/local-state.ts';
+import { SetupError } from '../setup/setup.ts';
+import type { Setup } from '../setup/setup.ts';
+import { assertClockAfterBackup } from './checks.ts';
+import { backupHeadline, formatList } from './describe.ts';
+import type { RestoreWorkspace } from './private-etcd.ts';
+import { markReady } from './stage-server.ts';
+import type { RestoreSource } from './stage-server.ts';
+import { stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
+import { withEtcdAdmin } from './survey.ts';
+import { issueServerCertificates, makeOnlyServer } from './take-over.ts';
+
+interface TrialSource extends RestoreSource {
+  readonly backup: NonNullable<RestoreSource['backup']>;
+  readonly trialProjects: readonly string[];
+}
+
+/**
+ * Stages a cluster for a rehearsal. It gets new CAs and knows none of the backup's machines, so it
+ * and production can neither find nor trust each other.
+ */
+export async function stageTrial(
+  setup: Setup,
+  place: RestoreWorkspace,
+  source: TrialSource,
+): Promise<void> {
+  const { server, backup, trialProjects } = source;
+  if (setup.membership !== null && (await hasThisTrial(setup, setup.membership, source))) return;
+  await assertSpareMachine(setup);
+  setup.step('opening the data');
+  const now = setup.clock.now();
+  const staged = await stageSnapshot(place, { ...source, above: 0, now });
+  try {
+    const { id, firstRevision, saved, data, isLarge } = staged;
+    const savedAt = assertClockAfterBackup(saved, backup, now);
+    const records = await data.snapshot(saved.clusterId);
+    const units = unitsOfTrial(records, trialProjects);
+    setup.say(backupHeadline(saved, backup, now));
+    setup.say(
+      trialProjects.length === 0
+        ? `The trial starts no project. --project can name: ${projectList(records)}.`
+        : `The trial starts ${formatList(trialProjects)}, with production's secrets but without timers.`,
+    );
+    await setup.ask(`Make ${server.hostname} (${server.address}) the server of a trial?`);
+
+    setup.step('making this machine the only server');
+    const files = stagedStateDirectory(place);
+    const authorities = await createAuthorities(`${saved.authorities.cluster}-trial`, now);
+    const holder = await issueServerCertificates(files, { ...saved, authorities }, { server, now });
+    await data.reduceToTrial(records, units, authorities);
+    const restore = {
+      id,
+      fileHash: backup.fileHash,
+      firstRevision,
+      savedAt,
+      at: now,
+      server: server.id,
+      machines: [],
+      isForced: false,
+      isTrial: true,
+      hold: 'held',
+    } as const;
+    await makeOnlyServer(staged, { restore, server, holder, lockedOut: [], revoked: [] });
+    await staged.admin.users.resetTo(etcdUserOf(holder));
+    await staged.close();
+    await trustRestoredEtcd(files, { clusterId: saved.clusterId, restore });
+    await markReady(setup, place, { ...source, id, isLarge });
+  } finally {
+    await staged.close();
+  }
+}
+
+/**
+ * Returns the units of the named projects, and the proxy, but never production's floating address.
+ * @throws {InvalidInputError} if the backup lacks one of the projects
+ */
+export function unitsOfTrial(records: ClusterSnapshot, projects: readonly string[]): Set<string> {
+  const unknown = projects.find((name) => !records.projects.has(name));
+  if (unknown !== undefined)
+    throw new InvalidInputError(
+      `the backup has no project ${unknown}; it has ${projectList(records)}`,
+    );
+  const proxy = findProxyUnit(records)?.unit.name;
+  const names = [...records.units.values()]
+    .filter(({ name, project }) => name === proxy || projects.includes(project?.name ?? ''))
+    .map(({ name }) => name);
+  return new Set(names.filter((name) => name !== 'floating-ip.service'));
+}
+
+function projectList({ projects }: ClusterSnapshot): string {
+  return formatList([...projects.keys()].sort()) || 'none';
+}
+
+/** Whether an earlier run of the command has made this trial, which is not accepted yet. */
+function hasThisTrial(
+  { config: { state } }: Setup,
+  { prefix }: Membership,
+  { server: { address }, backup, trialProjects }: TrialSource,
+): Promise<boolean> {
+  return withEtcdAdmin({ state, prefix, address }, async ({ store }) => {
+    const { restore, projects } = await new RestoredEtcdEditor(store, prefix).snapshot('');
+    if (!restore?.isTrial || restore.hold !== 'held') return false;
+    return (
+      restore.fileHash === backup.fileHash && trialProjects.every((name) => projects.has(name))
+    );
+  }).catch(() => false);
+}
+
+async function assertSpareMachine(setup: Setup): Promise<void> {
+  const hasData = new LocalEtcd(setup.config.state).hasData();
+  if (setup.membership === null && !hasData && (await clusterIdOfLocalUnits(setup)) === null)
+    return;
+  throw new SetupError(
+    'a trial needs a machine that belongs to no cluster: take another one, or end an earlier trial with "musterctl leave --force"',
+  );
+}
