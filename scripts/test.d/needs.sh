@@ -29,6 +29,7 @@ programs_of() {
     etcd) echo etcd:etcd-server ;;
     etcdctl) echo etcdctl:etcd-client ;;
     sshd) echo sshd:openssh-server ssh:openssh-client ;;
+    rclone) echo ssh-keygen:openssh-client ;;
     pebble) echo pebble-challtestsrv:pebble ;;
     postgresql) echo pg_ctlcluster:postgresql ;;
     redis) echo redis-cli:redis-tools ;;
@@ -55,6 +56,14 @@ check_possible() {
   esac
 }
 
+# Debian's rclone is too old to serve S3, so conda-forge's is used in its place.
+provide_rclone() {
+  local prefix=/var/cache/muster-lab/rclone
+  [[ ! -x $prefix/bin/rclone && $(rclone serve s3 --help 2>&1) != *--auth-key* ]] || return 0
+  command -v micromamba >/dev/null || die 'install rclone 1.68 or later, or micromamba, which gets it'
+  micromamba create -qy -p "$prefix" --override-channels -c conda-forge 'rclone>=1.68'
+}
+
 # Makes what takes too long for a test. Fails with the reason if the need is not met.
 provide() {
   local pair
@@ -64,6 +73,7 @@ provide() {
   done
   case $1 in
     compiled) scripts/compile ;;
+    rclone) provide_rclone ;;
     root:*) scripts/lab --name "test-$$" prepare "${1#*:}" ;;
     packaged-etcd) scripts/package --etcd >/dev/null ;;
     deb) scripts/lab --name "test-$$" package >/dev/null ;;

@@ -113,3 +113,10 @@ export {
   twoClustersRemedy,
 } from './status/restore-problems.ts';
 export { rebootsAsPlanned } from './status/server-problems.ts';
+export {
+  assertBackupStorageVariables,
+  formatResticEnv,
+  parseResticEnv,
+  resticLocationOf,
+} from './data/restic-env.ts';
+export type { ResticVariables } from './data/restic-env.ts';

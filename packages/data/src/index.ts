@@ -23,3 +23,4 @@ export { chooseSnapshot, matchSnapshot, parseSnapshots } from './operations/snap
 export type { DataSnapshot } from './operations/snapshots.ts';
 export { inheritedState, initialState } from './operations/state.ts';
 export { DataStepRunner } from './operations/step-runner.ts';
+export { sftpScript } from './scripts/sftp-script.ts';
