@@ -135,6 +135,7 @@ test('no route gives more of another project than a reader gets, or its secrets'
     [
       ...aboutOwnBundles,
       ...['PUT', 'DELETE'].map((method) => `${method} /v1/credentials/{credential}`),
+      ...['GET', 'PATCH'].map((method) => `${method} /v1/projects/{project}/variables`),
       'POST /v1/credentials/{credential}/undo',
       'DELETE /v1/credentials/{credential}/previous',
       ...['plan', 'retry', 'revisions'].map((end) => `POST /v1/projects/{project}/${end}`),

@@ -6,6 +6,7 @@ import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
+import { variableOperations } from './credentials/project-variables.ts';
 import { dataOperations } from './data/operations.ts';
 import { eventOperations } from './events/operations.ts';
 import { fileOperations } from './files/operations.ts';
@@ -86,6 +87,7 @@ export const apiOperations: OperationsByPath = {
   ...ingressRouteOperations,
   ...runOperations,
   ...credentialOperations,
+  ...variableOperations,
   ...fileOperations,
   ...backupOperations,
   ...restoreOperations,

@@ -53,6 +53,7 @@ export const verbs: Readonly<Record<string, () => Promise<DefineVerb>>> = {
   names: async () => (await import('./commands/names.ts')).defineDnsNamesVerb,
   routes: async () => (await import('./commands/routes.ts')).defineRoutesVerb,
   credential: async () => (await import('./commands/credential.ts')).defineCredentialVerb,
+  env: async () => (await import('./commands/env.ts')).defineEnvVerb,
   token: async () => (await import('./commands/access/token.ts')).defineTokenVerb,
   login: async () => (await import('./commands/access/login.ts')).defineLoginVerb,
   context: async () => (await import('./commands/access/context.ts')).defineClusterContextVerb,

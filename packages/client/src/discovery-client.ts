@@ -13,14 +13,20 @@ import type {
   RoutesBody,
   TimersBody,
   TrafficBody,
+  VariablesBody,
+  VariablesPatch,
+  VariablesWrittenBody,
 } from '@muster/protocol';
-import { nullIfUnsupported, nullOnErrorCode } from './api-error.ts';
+import { explainMissingRoute, nullIfUnsupported, nullOnErrorCode } from './api-error.ts';
 import { unitPath } from './calls.ts';
 import type { RequestFunctions } from './calls.ts';
 
 /** The part of `ApiClient` about names, routes, timers, credentials and the data of units. */
 export function discoveryClient({ get, json }: RequestFunctions) {
   const pathOf = (name: string): string => `/v1/credentials/${encodeURIComponent(name)}`;
+  const explainAge = explainMissingRoute('"musterctl env"');
+  const variablesPath = (project: string): string =>
+    `/v1/projects/${encodeURIComponent(project)}/variables`;
   return {
     names: () => get<DnsNamesBody>('/v1/names'),
     routes: () => get<RoutesBody>('/v1/routes'),
@@ -52,6 +58,9 @@ export function discoveryClient({ get, json }: RequestFunctions) {
       const body = { value: Buffer.from(value).toString('base64'), ...options };
       return json<CredentialWrittenBody>('PUT', pathOf(name), body);
     },
+    variables: (project: string) => get<VariablesBody>(variablesPath(project)).catch(explainAge),
+    changeVariables: (project: string, patch: VariablesPatch) =>
+      json<VariablesWrittenBody>('PATCH', variablesPath(project), patch).catch(explainAge),
     undoCredential: (name: string, force: boolean) =>
       json<CredentialWrittenBody>('POST', `${pathOf(name)}/undo`, { force }),
     discardPreviousValue: (name: string) =>

@@ -552,6 +552,16 @@ export {
   pinsOfRenamedUnits,
   previousDataOwners,
 } from './projects/renamed-units.ts';
+export {
+  maxProjectVariables,
+  mergeVariables,
+  podmanFlagsVariable,
+  templateVariables,
+  variableNamesIn,
+  variableNeedsQuotes,
+  variableProblem,
+  variablesSecretOf,
+} from './projects/project-variables.ts';
 export { environmentVariables, isFileOfEnvironment } from './projects/environment-variables.ts';
 export { findRolloutBlockers } from './projects/rollout-blockers.ts';
 export { unitsWaitingForOrder } from './projects/rollout-order.ts';

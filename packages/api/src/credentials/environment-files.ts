@@ -3,7 +3,10 @@ import {
   environmentFileCredentials,
   getOrCreate,
   messageOf,
+  podmanFlagsVariable,
+  shortList,
   tryParseUnitFile,
+  variableNamesIn,
 } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { HttpError } from '../http/http-error.ts';
@@ -15,6 +18,7 @@ import { filesUsingCredential } from './credential-uses.ts';
  */
 
 const maxLines = 10;
+const maxNames = 50;
 
 /**
  * Checks a value that is about to be stored, if a unit reads it with `EnvironmentFile=`.
@@ -31,6 +35,29 @@ export function checkEnvironmentValue(
   if (!isLogged || isForced) return lines;
   const remedy = `${name} is unchanged: correct the value, or say --force`;
   throw new HttpError(409, 'refused', [...lines, remedy].join('\n'));
+}
+
+/** Names the variables that are lost if a file of variables replaces the stored one. */
+export function droppedVariableWarnings(
+  snapshot: ClusterSnapshot,
+  { name, value }: { readonly name: string; readonly value: Uint8Array },
+  stored: Buffer,
+): string[] {
+  // In any other secret, the text before a "=" may be a part of a password.
+  const isFromEnvVerb = stored.includes(`${podmanFlagsVariable}=`);
+  if (!isFromEnvVerb && !isEnvironmentFile(snapshot, name)) return [];
+  const kept = new Set(variableNamesIn(value));
+  const dropped = variableNamesIn(stored).filter((variable) => !kept.has(variable));
+  const warnings: string[] = [];
+  if (dropped.length > 0)
+    warnings.push(
+      `the new value of ${name} drops ${shortList(dropped, maxNames)}: it replaces the whole file`,
+    );
+  if (isFromEnvVerb && !stored.equals(value))
+    warnings.push(
+      `change ${name} with "musterctl env", which keeps the other variables, and without which containers get none`,
+    );
+  return warnings;
 }
 
 interface WrittenUnit {

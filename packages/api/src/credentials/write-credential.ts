@@ -13,7 +13,7 @@ import {
   credentialSizeWarnings,
   unitsByCredential,
 } from './credential-uses.ts';
-import { checkEnvironmentValue } from './environment-files.ts';
+import { checkEnvironmentValue, droppedVariableWarnings } from './environment-files.ts';
 import { assertValidRoutePasswords, normalizeProxyCredential } from './proxy-values.ts';
 import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 
@@ -27,7 +27,12 @@ export interface SetCredentialRequest extends Pick<
   readonly keepsPrevious: boolean;
   /** Accepts a value that systemd would print in the log. */
   readonly isForced?: boolean;
+  /** The value is an edit of the one with this revision. With 0, it is an edit of an empty file. */
+  readonly editedRevision?: number;
 }
+
+/** The stored value is no longer the one of `editedRevision`. */
+export class OutdatedValueError extends ConflictError {}
 
 /** Stores a value. Setting the same value again restarts nothing, so jobs may repeat it. */
 export async function setCredential(
@@ -35,7 +40,7 @@ export async function setCredential(
   write: SetCredentialRequest,
   budget?: ProjectByteBudget,
 ): Promise<CredentialWrittenBody> {
-  const { name, value, keepsPrevious, restartsUnits } = write;
+  const { name, value, keepsPrevious, restartsUnits, editedRevision } = write;
   const snapshot = (await registry.cluster()).snapshot();
   assertFeatureSupported(snapshot, isProxyCredential(name) ? 'routes' : 'credentials');
   assertValidRoutePasswords(snapshot, name, value);
@@ -45,10 +50,15 @@ export async function setCredential(
   const body = await retryOnConflict<CredentialWrittenBody>(async () => {
     const stored = await registry.credentials.read(name);
     const previous = stored?.credential ?? null;
+    const isEdit = editedRevision !== undefined;
+    if (isEdit && editedRevision !== (previous?.modRevision ?? 0))
+      throw new OutdatedValueError(`${name} has changed`);
+    const replaced = stored?.value ?? (isEdit ? Buffer.alloc(0) : undefined);
     const isSame = stored?.value.equals(value) === true;
     const warnings = [
       ...credentialSizeWarnings(snapshot, name, value.length),
-      ...checkEnvironmentValue(snapshot, write, isSame || write.isForced === true),
+      ...checkEnvironmentValue(snapshot, write, isSame || isEdit || write.isForced === true),
+      ...(isEdit || stored === null ? [] : droppedVariableWarnings(snapshot, write, stored.value)),
     ];
     const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
     // An older musterd stores a certificate without its hosts and dates, so it is written again.
@@ -59,7 +69,7 @@ export async function setCredential(
     }
     // A value that is still on trial must not replace the last good one as the rollback target.
     const wasOnTrial = previous?.isOnTrial === true;
-    const former = keepsPrevious ? (wasOnTrial ? 'same' : stored?.value) : undefined;
+    const former = keepsPrevious ? (wasOnTrial ? 'same' : replaced) : undefined;
     const isOnTrial = former !== undefined && (mayBeTried || (wasOnTrial && restartsUnits));
     spend(budget, value.length);
     const written = await registry.credentials.set({ ...write, former, isOnTrial, previous });

@@ -47,6 +47,7 @@ import { hasUnitsOf, wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
 import { planWarningFinder } from './plan-warnings.ts';
+import { variableWarningsOfRevision } from './planned-variables.ts';
 import {
   checkEnvironmentFilesOfRevision,
   containerCheckOfRevision,
@@ -103,6 +104,7 @@ export async function planProject(
   const id = hashPlanActions(draft, changes);
   lastPlans.set(snapshot, { reader, id, forecast });
   const secrets = await checkEnvironmentFilesOfRevision(units, draft, { isDryRun: true });
+  const variables = await variableWarningsOfRevision(units, draft);
   const warningsOf = planWarningFinder(draft);
   const placements = new Map(preview.units.map((each) => [each.unit, plannedPlacementOf(each)]));
   const plan: ProjectPlanBody = {
@@ -137,7 +139,12 @@ export async function planProject(
       };
       const ofRestart = preview.warnings?.get(unit) ?? [];
       const ofSecrets = secrets.warnings.get(unit) ?? [];
-      const warnings = change.warnings.concat(warningsOf(placed), ofRestart, ofSecrets);
+      const warnings = change.warnings.concat(
+        warningsOf(placed),
+        ofRestart,
+        ofSecrets,
+        variables.get(unit) ?? [],
+      );
       return { ...placed, warnings };
     }),
     others: preview.others,

@@ -255,6 +255,7 @@ const latestVerbs: ReadonlySet<string> = new Set([
   'new',
   'setup',
   'data',
+  'env',
 ]);
 
 /**

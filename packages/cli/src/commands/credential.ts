@@ -121,19 +121,19 @@ async function set(
     ...(force && { force }),
   };
   const written = await client.setCredential(name, value, how);
-  await followValue(context, options, written);
+  await followCredentialValue(context, options, written);
 }
 
 async function undo(context: CommandContext, options: UndoOptions, name: string): Promise<void> {
   const written = await context.connect().undoCredential(name, options.force ?? false);
   if (written.result !== 'unchanged')
-    return followValue(context, { ...options, restart: true }, written);
+    return followCredentialValue(context, { ...options, restart: true }, written);
   const text = `${name} is rolled back already. --force tries the value that has failed again.`;
   await context.printResult(written, text);
 }
 
 /** Reports a stored credential, and waits for the restarts or proxy reloads that it causes. */
-async function followValue(
+export async function followCredentialValue(
   { terminal, connect, printResult, printText: print }: CommandContext,
   { restart, block, timeout }: SetOptions,
   written: CredentialWrittenBody,

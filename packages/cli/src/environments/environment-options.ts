@@ -22,7 +22,7 @@ export function withEnvironmentOptions(command: Command): Command {
     );
 }
 
-function parseEnvironmentName(text: string): string {
+export function parseEnvironmentName(text: string): string {
   if (environmentNamePattern.test(text)) return text;
   throw new InvalidArgumentError(`It must have ${environmentNameRule}.`);
 }

@@ -17,6 +17,26 @@ export const namesAndSecretsHelp = {
       ['routes --retry shop.example.com', 'asks the CA again after you have repaired an error'],
     ],
   },
+  env: {
+    details:
+      'The variables are kept in the secret PROJECT-env, which the templates of "new" load. "credential undo PROJECT-env" takes the last change back.',
+    examples: [['env import shop .env', 'gives shop the variables of a file']],
+  },
+  'env list': { examples: [['env list shop', 'shows the names of the variables']] },
+  'env set': {
+    details:
+      'Units are restarted one at a time. If a unit with a health check fails first, the previous values come back.',
+    examples: [
+      ['env set shop API_KEY', 'asks for the value, without showing it'],
+      ['env set shop --env staging MODE=test', 'changes only staging'],
+    ],
+  },
+  'env unset': { examples: [['env unset shop API_KEY', 'removes one variable']] },
+  'env import': {
+    details:
+      'If a line cannot be read, nothing is imported. Variables that the unit files or the templates set, such as PORT and NODE_ENV, are left out. The project need not exist yet.',
+    examples: [['env import shop .env', 'adds or changes the variables of the file']],
+  },
   credential: {
     examples: [['credential set db-password', 'asks for a value and stores it']],
   },

@@ -56,7 +56,7 @@ const verbsByHeading = {
     'list-machines metadata cordon uncordon drain reboot updates machine brake cluster rebalance ssh',
   'Servers and backups:': 'servers backup restore recover accept',
   'Networking:': 'names routes',
-  'Secrets and access:': 'credential token login context certificate',
+  'Secrets and access:': 'credential env token login context certificate',
   'Setting up machines:': 'setup init join leave set-address',
 };
 

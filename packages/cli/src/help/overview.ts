@@ -16,7 +16,7 @@ NAME is a project, a unit, or a template for all its instances.
   rollout undo PROJECT  roll back the last deploy (also: rollback)
   restart UNIT          restart a unit; see also start, stop, scale and destroy
   run UNIT -- COMMAND   run a command with the files and secrets of a unit
-  credential set KEY    store a secret from standard input
+  env set PROJECT KEY   set a variable; see also env import and credential set
   top, events           show resource usage, and what has happened
   web                   open the web UI
   list-machines         list the machines

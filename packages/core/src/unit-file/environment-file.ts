@@ -46,6 +46,8 @@ const statementStart = /[#;][^\r\n]*|[^ \t\r\n][^=\r\n]*=?/g;
 /** A value is any number of quoted parts, and then an unquoted one, in which quotes are plain text. */
 const quotedPart = /[ \t]*(?:'[^']*(')?|"(?:[^"\\]+|\\[^]?)*(")?)/y;
 const unquotedPart = /(?:[^\\\r\n]+|\\[^]?)*/y;
+/** The last line of a key in base64 looks like a name, followed by one or two equals signs. */
+const base64End = /^(?:=|["'`]?\s*$)/;
 
 interface WrittenValue {
   /** The quoted parts, each with its quotes. */
@@ -63,21 +65,16 @@ export function checkEnvironmentFile(content: Uint8Array): EnvironmentFileFindin
     return [{ line, variable: null, problem: misread.nul, isLogged: false }];
   }
   const findings: EnvironmentFileFinding[] = [];
-  let [line, counted, position] = [1, 0, 0];
-  for (;;) {
-    const match = matchFrom(statementStart, text, position);
-    if (match === null) return findings;
-    const [start] = match;
-    line += text.slice(counted, match.index).split(lineBreak).length - 1;
-    counted = match.index;
-    position = match.index + start.length;
-    if (/^[#;]/.test(start) || !start.slice(1).endsWith('=')) {
+  let [line, counted] = [1, 0];
+  for (const { start, from, value } of statementsIn(text)) {
+    line += text.slice(counted, from).split(lineBreak).length - 1;
+    counted = from;
+    if (value === null) {
       const problem = whyLineIsIgnored(start);
       if (problem !== null) findings.push({ line, variable: null, problem, isLogged: false });
       continue;
     }
-    const value = readValue(text, position);
-    const written = text.slice(position, value.end);
+    const written = text.slice(from + start.length, value.end);
     const leak = whyLineIsLogged(start, written);
     const problem = leak ?? whyValueIsMisread(value);
     if (problem !== null)
@@ -87,7 +84,48 @@ export function checkEnvironmentFile(content: Uint8Array): EnvironmentFileFindin
         problem,
         isLogged: leak !== null,
       });
-    position = value.end;
+  }
+  return findings;
+}
+
+interface EnvironmentAssignment {
+  /** The text before the `=`, which need not be a valid name. */
+  readonly name: string;
+  /** The name may be the end of an unquoted key, and so must not be shown. */
+  readonly mayBeSecret: boolean;
+  /** The range in bytes, without the final line break. */
+  readonly from: number;
+  readonly to: number;
+}
+
+/** Finds the assignments of a file as systemd does. */
+export function readEnvironmentAssignments(content: Uint8Array): EnvironmentAssignment[] {
+  const text = Buffer.from(content).toString('latin1');
+  return [...statementsIn(text)].flatMap(({ start, from, value }) => {
+    if (value === null) return [];
+    const name = start.slice(0, -1).trimEnd();
+    const written = text.slice(from + start.length, value.end);
+    return {
+      name,
+      mayBeSecret: /[a-z]/.test(name) && base64End.test(written),
+      from,
+      to: value.end,
+    };
+  });
+}
+
+/** Yields each statement. A comment or a line without `=` has no value. */
+function* statementsIn(
+  text: string,
+): Generator<{ start: string; from: number; value: WrittenValue | null }> {
+  let match = matchFrom(statementStart, text, 0);
+  while (match !== null) {
+    const [start] = match;
+    const afterStart = match.index + start.length;
+    const isAssignment = !/^[#;]/.test(start) && start.slice(1).endsWith('=');
+    const value = isAssignment ? readValue(text, afterStart) : null;
+    yield { start, from: match.index, value };
+    match = matchFrom(statementStart, text, value?.end ?? afterStart);
   }
 }
 
@@ -139,8 +177,7 @@ function whyValueIsMisread({ quoted, hasOpenQuote, unquoted }: WrittenValue): st
 }
 
 function evidentName(start: string, value: string): string | null {
-  // The last line of a key in base64 looks like a name, followed by one or two equals signs.
-  if (/^(?:=|["'`]?\s*$)/.test(value)) return null;
+  if (base64End.test(value)) return null;
   const pattern = /^(?:export[ \t]+)?([\w.-]{1,64})[ \t]*=$/;
   return pattern.exec(start.replace(byteOrderMark, ''))?.[1] ?? null;
 }

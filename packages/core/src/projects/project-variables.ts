@@ -1,0 +1,113 @@
+import { readEnvironmentAssignments } from '../unit-file/environment-file.ts';
+
+/** Names the secret in which `musterctl env` keeps the variables of a project. */
+export function variablesSecretOf(project: string): string {
+  return `${project}-env`;
+}
+
+/**
+ * An import leaves these variables out, because muster or a template of `musterctl new` sets them.
+ * `EnvironmentFile=` overrides `Environment=`, and the import may come before any unit is stored.
+ */
+export const templateVariables: readonly string[] = [
+  'DJANGO_PACKAGE',
+  'DJANGO_SETTINGS_MODULE',
+  'HOME',
+  'HOSTNAME',
+  'MUSTER_ENV',
+  'MUSTER_PREFIX',
+  'NODE_ENV',
+  'PATH',
+  'PORT',
+  'PYTHONPATH',
+  'PYTHONPYCACHEPREFIX',
+  'PYTHONUNBUFFERED',
+  'WRITABLE',
+];
+
+/**
+ * This variable has `--env=NAME` for each of the others, so that podman copies them from its own
+ * environment. podman's `--env-file` would keep the quotes, and cut a value at its first line.
+ */
+export const podmanFlagsVariable = 'MUSTER_PODMAN_ENV';
+
+/** Linux starts no program with a longer `NAME=VALUE`. */
+const maxAssignmentBytes = 128 * 1024 - 1;
+/** With more variables, the flags for podman could exceed `maxAssignmentBytes`. */
+export const maxProjectVariables = 1000;
+
+/** Returns why systemd cannot pass this variable on, or null. It quotes neither argument. */
+export function variableProblem(name: string, value = ''): string | null {
+  if (!/^[A-Za-z_]\w{0,119}$/.test(name))
+    return 'has no valid name: use up to 120 letters, digits and "_", and begin with no digit';
+  if (name === podmanFlagsVariable) return 'has a name that muster uses itself: choose another';
+  if (/[\0\p{Surrogate}\p{Noncharacter_Code_Point}]/u.test(value))
+    return 'has a NUL byte or invalid Unicode: encode the value, for example in base64';
+  if (Buffer.byteLength(`${name}=${value}`) > maxAssignmentBytes)
+    return 'is longer than the 128 KiB that Linux allows: pass it as a file with "musterctl credential set"';
+  return null;
+}
+
+/** Returns the sorted names of the variables that systemd reads from a file. */
+export function variableNamesIn(content: Uint8Array): string[] {
+  const names = readEnvironmentAssignments(content)
+    .filter(({ name, mayBeSecret }) => !mayBeSecret && variableProblem(name) === null)
+    .map(({ name }) => name);
+  return [...new Set(names)].sort();
+}
+
+export function variableNeedsQuotes(value: string): boolean {
+  return !/^[\w/][\w.,:/@%+=?&-]*$/.test(value);
+}
+
+function formatAssignment(name: string, value: string): string {
+  if (!variableNeedsQuotes(value)) return `${name}=${value}`;
+  return `${name}="${value.replace(/["\\$`]/g, '\\$&')}"`;
+}
+
+/**
+ * Changes variables in a file of systemd's syntax, where null removes one. All other assignments
+ * keep their bytes, because the file may have been stored with `credential set`.
+ * @returns the new file, and the names whose assignments differ in it
+ */
+export function mergeVariables(
+  content: Buffer,
+  changes: ReadonlyMap<string, string | null>,
+): { content: Buffer; differing: string[] } {
+  const merged = replaceAssignments(content, changes);
+  // The service's PORT is on the machine, and is not the one on which a container listens.
+  const names = variableNamesIn(merged.content).filter((name) => name !== 'PORT');
+  const flags = names.map((name) => `--env=${name}`).join(' ') || null;
+  const withFlags = replaceAssignments(merged.content, new Map([[podmanFlagsVariable, flags]]));
+  return { content: withFlags.content, differing: merged.differing };
+}
+
+function replaceAssignments(
+  content: Buffer,
+  changes: ReadonlyMap<string, string | null>,
+): { content: Buffer; differing: string[] } {
+  // A line with "export" has no effect in systemd, and is replaced so that it can be repaired.
+  const assignments = readEnvironmentAssignments(content).map((assignment) => ({
+    ...assignment,
+    name: assignment.name.replace(/^export[ \t]+/, ''),
+  }));
+  const current = new Map(
+    assignments.map(({ name, from, to }) => [name, content.toString('utf8', from, to)]),
+  );
+  const differing = new Set<string>();
+  // New lines come first, where an unclosed quote of the old text cannot swallow them.
+  const pieces: Buffer[] = [];
+  for (const [name, value] of changes) {
+    const line = value === null ? undefined : formatAssignment(name, value);
+    if (line === current.get(name)) continue;
+    differing.add(name);
+    if (line !== undefined) pieces.push(Buffer.from(`${line}\n`));
+  }
+  let position = 0;
+  for (const { from, to } of assignments.filter(({ name }) => differing.has(name))) {
+    pieces.push(content.subarray(position, from));
+    position = to + 1;
+  }
+  pieces.push(content.subarray(position));
+  return { content: Buffer.concat(pieces), differing: [...differing].sort() };
+}
