@@ -23,7 +23,7 @@ interface Assignment {
 
 const blankOrComment = /^[^\S\n]*(?:#.*)?\n/;
 const nameAndSeparator = /^[^\S\n]*(?:export[ \t]+)?([\w.-]+)(?:[^\S\n]*=|:(?=[ \t]))([^\S\n]*)/;
-const quotedValue = /^(['"`])((?:\\\1|(?!\1)[^])*)\1[^\S\n]*(?:#.*)?\n/;
+const quotedValue = /^(['"`])((?:\\\1|(?!\1)[^])*)\1[^\S\n]*(?:#.*)?[\n\u2028\u2029]/;
 
 export function readDotenv(content: Buffer): Dotenv {
   const found: Dotenv = { variables: new Map(), warnings: [] };
