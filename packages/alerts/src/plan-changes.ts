@@ -75,19 +75,29 @@ export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
   const { observation, times, afterMs, revision, now } = moment;
   const open = new Map(record.open.map((problem) => [problem.key, problem]));
   const changes: AlertEvent[] = [];
-  const add = (state: AlertEvent['state'], problem: OngoingAlert, why: string): void => {
+  const add = (
+    state: AlertEvent['state'],
+    problem: OngoingAlert,
+    details: Pick<AlertEvent, 'why' | 'recovery'>,
+  ): void => {
     if (changes.length === maxChangesAtOnce) return;
-    changes.push({ id: `${revision}.${changes.length + 1}`, state, ...problem, why, at: now });
+    changes.push({
+      id: `${revision}.${changes.length + 1}`,
+      state,
+      ...problem,
+      ...details,
+      at: now,
+    });
     if (state === 'began') open.set(problem.key, problem);
     else open.delete(problem.key);
   };
-  for (const { key, code, title, why, isExcused } of observation.subjects.values()) {
+  for (const { key, code, title, isExcused, ...details } of observation.subjects.values()) {
     const isDue = !open.has(key) && !isExcused && (times.get(key)?.heldMs ?? 0) >= afterMs;
     const hasRoom = open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
-    if (isDue && hasRoom) add('began', { key, code, title }, why);
+    if (isDue && hasRoom) add('began', { key, code, title }, details);
   }
   for (const problem of record.open)
-    if ((times.get(problem.key)?.goneMs ?? 0) >= endAfterMs) add('ended', problem, '');
+    if ((times.get(problem.key)?.goneMs ?? 0) >= endAfterMs) add('ended', problem, { why: '' });
   if (changes.length === 0) return record;
   const all = [...record.unsent, ...changes];
   const unsent = all.slice(-maxUnsent);

@@ -1,7 +1,13 @@
 import type { UnitCommandRequest } from '@muster/api';
 import { httpRequestOnce } from '@muster/client';
 import { messageOf } from '@muster/core';
-import type { AlertState, AlertSettingsRegistry, ExecResult, NotifySettings } from '@muster/core';
+import type {
+  AlertEvent,
+  AlertState,
+  AlertSettingsRegistry,
+  ExecResult,
+  NotifySettings,
+} from '@muster/core';
 
 export interface AlertSenderOptions {
   readonly registry: Pick<AlertSettingsRegistry, 'read'>;
@@ -124,8 +130,16 @@ export function formatAlertBody(
 function textOf({ unsent, dropped }: AlertState): string {
   let length = 0;
   const lines = unsent
-    .map(({ state, title }) => `${state === 'began' ? 'Began' : 'Ended'}: ${title}`)
+    .map(changeText)
     .filter((line) => (length += line.length + 1) <= maxTextLength);
   const more = dropped + unsent.length - lines.length;
   return [...lines, ...(more > 0 ? [`And ${more} more: see musterctl status`] : [])].join('\n');
+}
+
+function changeText({ state, title, recovery }: AlertEvent): string {
+  const headline = `${state === 'began' ? 'Began' : 'Ended'}: ${title}`;
+  if (recovery === undefined) return headline;
+  return [headline, 'If it is lost for good, make sure that it is off, and run:', ...recovery].join(
+    '\n  ',
+  );
 }

@@ -7,6 +7,7 @@ type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];
 /** The subject of an alert: a machine, a template or anything else that has a problem. */
 export interface AlertSubject extends OngoingAlert {
   readonly why: string;
+  readonly recovery?: readonly string[];
   /** True if all affected machines are in a planned reboot. The alert neither begins nor ends. */
   readonly isExcused: boolean;
 }
@@ -17,6 +18,7 @@ export interface AlertSubject extends OngoingAlert {
  */
 const lostMachineCodes = new Set(['machine-absent', 'server-down', 'server-address']);
 const maxLength = { title: 200, why: 500 };
+const maxCommands = 8;
 
 /**
  * Merges problems about the same thing into one subject, which gets the first problem's texts.
@@ -35,6 +37,7 @@ export function groupProblemsBySubject(
     const key = keyOf(problem);
     // Skip `notify-failing`: that alert could only be delivered once it is no longer true.
     if (code === 'notify-failing' || subjects.get(key)?.isExcused === false) continue;
+    const recovery = key.startsWith('machine/') ? recoveryOf(key, problems) : [];
     subjects.set(key, {
       key,
       code,
@@ -43,10 +46,21 @@ export function groupProblemsBySubject(
         .replaceAll(/[^\w .,:@*/\\'()[\]-]/g, '?')
         .slice(0, maxLength.title),
       why: named(problem.why).slice(0, maxLength.why),
+      ...(recovery.length > 0 && { recovery }),
       isExcused: machines.length > 0 && machines.every(isRebooting),
     });
   }
   return subjects;
+}
+
+/** Problems are sorted from general to specific, but users need their data before a new server. */
+function recoveryOf(key: string, problems: readonly ClusterProblem[]): string[] {
+  return problems
+    .filter((problem) => problem.recovery !== undefined && keyOf(problem) === key)
+    .toReversed()
+    .flatMap(({ recovery = [] }) =>
+      recovery.length > maxCommands ? ['musterctl status'] : recovery,
+    );
 }
 
 function keyOf({

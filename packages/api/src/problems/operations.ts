@@ -79,14 +79,16 @@ function renderProblems(
   explainer: PlacementExplainer,
 ): ClusterProblemsBody {
   const all = findClusterProblems({ snapshot, now, silentSince, survey }, explainer, stuck);
-  const problems = all.slice(0, maxProblems).map(({ units = [], machines = [], ...problem }) => ({
-    ...problem,
-    why: problem.why.slice(0, maxWhyLength),
-    units: units.slice(0, maxNames),
-    unitCount: units.length,
-    machines: machines.slice(0, maxNames),
-    since: problem.since ?? null,
-  }));
+  const problems = all
+    .slice(0, maxProblems)
+    .map(({ units = [], machines = [], recovery: _, ...problem }) => ({
+      ...problem,
+      why: problem.why.slice(0, maxWhyLength),
+      units: units.slice(0, maxNames),
+      unitCount: units.length,
+      machines: machines.slice(0, maxNames),
+      since: problem.since ?? null,
+    }));
   const silence = silentSince === null ? {} : { silentSince };
   const quorum = survey && { votes: quorumStatusOf(survey) };
   return {

@@ -34,6 +34,8 @@ export interface AlertEvent extends OngoingAlert {
   readonly id: string;
   readonly state: 'began' | 'ended';
   readonly why: string;
+  /** The commands to run if the machine is lost for good. */
+  readonly recovery?: readonly string[];
   /** When the problem began or ended, in ms since the epoch. */
   readonly at: number;
 }

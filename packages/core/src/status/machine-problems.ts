@@ -148,6 +148,7 @@ function absence(
     subject: id,
     why: lines.filter(Boolean).join('\n') || 'no unit waits for it',
     ...(remedies.length > 0 && { remedy: remedies.join('\n') }),
+    recovery: backedUp.map((unit) => `musterctl data restore ${unit}`),
     units: waiting.map(({ unit }) => unit),
     machines: [id],
   };

@@ -51,7 +51,7 @@ export const findDownServers: ProblemFinder = (evidence) => {
       subject: machine ?? address,
       title: `The server ${name} is down`,
       why: `${why}\n${describeQuorum(votes)}.`,
-      remedy: remedyOf(server, snapshot, votes.hasLeader),
+      ...remedyOf(server, snapshot, votes.hasLeader),
       machines: machine === null ? [] : [machine],
     };
   });
@@ -67,16 +67,28 @@ function whyDown(server: SurveyedServer, { survey, snapshot }: ProblemEvidence):
   return `Its etcd at ${address} ${how}.`;
 }
 
-function remedyOf(server: SurveyedServer, snapshot: ClusterSnapshot, hasLeader: boolean): string {
+function remedyOf(
+  server: SurveyedServer,
+  snapshot: ClusterSnapshot,
+  hasLeader: boolean,
+): Pick<ProblemFinding, 'remedy' | 'recovery'> {
   const { machine, member, health } = server;
-  if (!hasLeader && !isLocalEtcdStopped(server)) return noMajorityRemedy;
-  if (health?.member === null) return stoppedMemberRemedy;
+  if (!hasLeader && !isLocalEtcdStopped(server)) return { remedy: noMajorityRemedy };
+  if (health?.member === null) return { remedy: stoppedMemberRemedy };
   // A health report does not prove that the server runs, as it outlasts it by up to 30 s.
   if (member?.answers === true || snapshot.machines.has(machine ?? '')) {
-    return 'Check that muster-etcd runs there, and that the machines reach its ports 7451 and 7452.';
+    return {
+      remedy:
+        'Check that muster-etcd runs there, and that the machines reach its ports 7451 and 7452.',
+    };
   }
-  const forget = `, or give it up for good: musterctl machine forget ${machine}`;
-  return `Bring it back${machine === null ? '.' : forget}`;
+  if (machine === null) return { remedy: 'Bring it back.' };
+  const forget = `musterctl machine forget ${machine}`;
+  const replace = 'musterctl setup root@ANY-SERVER root@NEW-HOST';
+  return {
+    remedy: `Bring it back, or give it up for good: ${forget}\nThen replace it: ${replace}`,
+    recovery: [forget, replace],
+  };
 }
 
 /** Makes a finder that looks at each server's own report. */

@@ -21,6 +21,7 @@ export const { encode: encodeNotified, parse: parseNotified } = singletonCodec<A
     state: field.oneOf(['began', 'ended']),
     ...problemFields,
     why: field.text,
+    recovery: field.optional(field.texts),
     at: field.amount,
   }),
   dropped: field.count,
