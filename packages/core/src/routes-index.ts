@@ -3,7 +3,12 @@
 export type { RouteCertificateStore } from './interfaces/leadership.ts';
 export type { ProxyRegistry } from './interfaces/proxy-registry.ts';
 export type { NumberMapStore, AutoPortFiles } from './interfaces/unit-ports.ts';
-export { isProxyCredential, proxyCredentialPrefixes } from './model/credential.ts';
+export {
+  acmeRootCredential,
+  isProxyCredential,
+  proxyCredentialPrefixes,
+} from './model/credential.ts';
+export { isAcmeDirectoryUrl, letsEncryptStaging } from './options/routing.ts';
 export {
   autoPort,
   autoPortRange,

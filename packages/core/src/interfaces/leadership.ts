@@ -234,6 +234,8 @@ export interface RouteCertificateStore {
   authority(create: () => Promise<CaKeyPair>): Promise<CaKeyPair>;
   /** Returns the private key of the cluster's ACME accounts, and stores a new one if needed. */
   accountKey(create: () => string): Promise<string>;
+  /** Returns the value of `acmeRootCredential`, or undefined if it is not set. */
+  acmeRoot(): Promise<string | undefined>;
   writeAccount(account: Omit<AcmeAccount, 'modRevision'>): Promise<void>;
   /**
    * Stores the host's certificate and clears its order in one transaction. No unit is restarted.

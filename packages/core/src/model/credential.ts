@@ -59,6 +59,12 @@ export const proxyCredentialPrefixes = {
   directives: 'route-haproxy.',
 } as const;
 
+/**
+ * The credential with the root certificate of a private ACME CA's own server. Projects with limits
+ * can own no name with an underscore, so only admins can set it.
+ */
+export const acmeRootCredential = 'acme_root.pem';
+
 export function isProxyCredential(name: string): boolean {
   return Object.values(proxyCredentialPrefixes).some((prefix) => name.startsWith(prefix));
 }

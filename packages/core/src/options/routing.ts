@@ -41,6 +41,7 @@ export interface UnitRouting {
 }
 
 const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
+export const letsEncryptStaging = 'https://acme-staging-v02.api.letsencrypt.org/directory';
 
 /** Reads the routing options. Invalid ones are ignored, as older versions accepted them. */
 export function readRouting(
@@ -152,11 +153,11 @@ function readProxy(source: RouteParseContext, isGlobal: boolean): UnitRouting['p
   if (!isGlobal)
     return 'Proxy=haproxy needs Global=yes: add it, and choose the entry machines with MachineMetadata=';
   const certificates = authority === 'letsencrypt' ? letsEncrypt : (authority ?? 'internal');
-  if (certificates === 'internal' || isDirectoryUrl(certificates)) return { certificates };
+  if (certificates === 'internal' || isAcmeDirectoryUrl(certificates)) return { certificates };
   return `Certificates=${certificates} names no CA: write internal, letsencrypt, or the https:// URL of an ACME directory without a password`;
 }
 
-function isDirectoryUrl(text: string): boolean {
+export function isAcmeDirectoryUrl(text: string): boolean {
   return (
     /^https:\/\/[\w.:[\]-]+(?:\/[!$-~]*)?$/.test(text) && text.length <= 500 && URL.canParse(text)
   );

@@ -1,7 +1,9 @@
+import { rootCertificates } from 'node:tls';
 import { httpRequestOnce } from '@muster/client';
 import type { HttpResponse } from '@muster/client';
 import { backoffMs, messageOf } from '@muster/core';
 import type { Clock } from '@muster/core';
+import { acmeRootCredential } from '@muster/core/routes';
 import { errorCode } from '@muster/host';
 import { signAcmeRequest } from './account-key.ts';
 import { errorFromResponse, parseAcmeResponse, parseRetryAfter } from './acme-responses.ts';
@@ -11,8 +13,6 @@ import type { AcmeOrderRequest } from './issuers.ts';
 export interface AcmeOrderOptions extends AcmeOrderRequest {
   readonly clock: Clock;
   readonly signal: AbortSignal;
-  /** The root certificate for HTTPS requests to the CA. It replaces Node's default roots. */
-  readonly ca?: string;
 }
 
 const orderTimeoutMs = 180_000;
@@ -117,7 +117,8 @@ export class AcmeOrderClient {
   }
 
   async #send(method: string, address: string, body?: string): Promise<HttpResponse> {
-    const { clock, signal, ca } = this.#options;
+    const { clock, signal, ca: root } = this.#options;
+    const ca = root && [root, ...rootCertificates].join('\n');
     const url = URL.canParse(address) ? new URL(address) : null;
     if (url?.protocol !== 'https:')
       throw new AcmeError(`the CA's URL ${address} does not use https`);
@@ -127,7 +128,7 @@ export class AcmeOrderClient {
     const answer = await httpRequestOnce(url, options).catch((error: unknown) => {
       const isUntrusted = untrustedCodes.test(errorCode(error));
       const remedy = isUntrusted
-        ? '; name its root certificate in NODE_EXTRA_CA_CERTS of musterd on each server'
+        ? `; store its root certificate: musterctl credential set ${acmeRootCredential} FILE`
         : '';
       const message = `the request to the CA at ${url.host} has failed: ${messageOf(error)}${remedy}`;
       throw new AcmeError(message, { isTransient: !isUntrusted && !signal.aborted });

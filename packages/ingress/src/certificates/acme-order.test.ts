@@ -239,7 +239,7 @@ test('a certificate for another host is refused', async () => {
 });
 
 test('a CA that is not trusted gets no request', async () => {
-  await expect(order({}, { ca: authority.cert })).rejects.toThrow('NODE_EXTRA_CA_CERTS');
+  await expect(order({}, { ca: authority.cert })).rejects.toThrow('credential set acme_root.pem');
   expect(paths).toEqual([]);
 });
 

@@ -8,7 +8,7 @@ import {
 } from '@muster/core';
 import type { ClockAndLog, ClusterSnapshot, ClusterView, Leadership } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
-import { findProxyUnit, proxyCredentialPrefixes } from '@muster/core/routes';
+import { acmeRootCredential, findProxyUnit, proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteHost } from '@muster/core/routes';
 import { isPermissionDenied } from '@muster/registry';
 import { AcmeError } from './issuers.ts';
@@ -164,9 +164,12 @@ export class CertificateController {
         return null;
       },
     );
-    if (accountKey === null || !(await writeRoute(access, { ...route, order: begun }))) return;
+    if (accountKey === null) return;
+    const hasRoot = access.view.snapshot().credentials.has(acmeRootCredential);
+    const ca = hasRoot ? await access.leadership.certificates.acmeRoot() : undefined;
+    if (!(await writeRoute(access, { ...route, order: begun }))) return;
     this.#isOrdering = true;
-    void this.#order(attempt, { directory, accountKey, host: route.host }).then((outcome) => {
+    void this.#order(attempt, { directory, accountKey, host: route.host, ca }).then((outcome) => {
       this.#outcomes.add(outcome);
       this.#isOrdering = false;
       this.#loop?.kick();

@@ -10,6 +10,8 @@ export interface AcmeOrderRequest {
   readonly directory: string;
   readonly accountKey: string;
   readonly host: string;
+  /** A root certificate for HTTPS requests to the CA, besides the public ones. */
+  readonly ca?: string | undefined;
 }
 
 /** The cryptography and network calls that obtain certificates. The simulation replaces them. */

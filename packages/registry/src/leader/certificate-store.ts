@@ -1,6 +1,6 @@
 import { StoreUnavailableError } from '@muster/core';
 import type { CommitResult } from '@muster/core';
-import { proxyCredentialPrefixes } from '@muster/core/routes';
+import { acmeRootCredential, proxyCredentialPrefixes } from '@muster/core/routes';
 import type { RouteCertificateStore } from '@muster/core/routes';
 import { recordWrite, unconditionalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
@@ -37,6 +37,10 @@ export function routeCertificateStore(
     authority: (create) => readOrCreate(keys.routeAuthority, parseRouteCa, create),
     accountKey: async (create) =>
       (await readOrCreate(keys.accountKey, parseAcmeAccountKey, () => ({ key: create() }))).key,
+    acmeRoot: async () => {
+      const stored = await readKey(store, keys.credentialValue(acmeRootCredential));
+      return stored && Buffer.from(stored.value, 'base64').toString();
+    },
     // The account and the certificate are written unconditionally, to replace damaged records.
     writeAccount: async (account) => {
       await write(unconditionalWrite([put(keys.acme, encodeAcmeAccount(account))]));
