@@ -475,6 +475,7 @@ export type { UnitFacts } from './unit-facts/unit-facts.ts';
 // The condition of units and of the cluster, and the host names of units.
 export { processActivityOf, isActive, isDown } from './status/activity.ts';
 export type { ActiveAndSubState } from './status/activity.ts';
+export { checklistCodes, missingSetupOf } from './status/checklist.ts';
 export { clusterProblemCodes, clusterProblemsOf, compactionRemedy } from './status/problems.ts';
 export {
   describeChangeFailure,

@@ -82,12 +82,12 @@ test('changes at the same time are not lost', async () => {
 });
 
 test.each([
-  [{}, 'body must have placement, rebalance, etcd or packages'],
+  [{}, 'body must have placement, rebalance, etcd, packages or dismiss'],
   [{ rebalance: 'always' }, 'rebalance must be one of manual, auto'],
   [{ placement: 'tight' }, 'placement must be one of spread, pack'],
   [
     { placement: 'pack', ttl: 8 },
-    'body has the unknown key "ttl"; known are placement, rebalance, etcd, packages',
+    'body has the unknown key "ttl"; known are placement, rebalance, etcd, packages, dismiss',
   ],
   [['pack'], 'body must be an object'],
 ])('%j is refused', async (body, message) => {

@@ -17,8 +17,18 @@ export async function writeSchedulerPolicy(
   return retryWithSnapshot(writer, message, async (snapshot) => {
     if (patch.etcd === 'large') assertFeatureSupported(snapshot, 'largeEtcd');
     if (patch.packages?.length) assertFeatureSupported(snapshot, 'setupPackages');
-    const { placement, rebalance, etcd, packages = [] } = { ...renderPolicy(snapshot), ...patch };
-    const listed = packages.length > 0 ? { packages: [...new Set(packages)] } : {};
+    if (patch.dismiss?.length) assertFeatureSupported(snapshot, 'checklist');
+    const {
+      placement,
+      rebalance,
+      etcd,
+      packages = [],
+      dismiss = [],
+    } = { ...renderPolicy(snapshot), ...patch };
+    const listed = {
+      ...(packages.length > 0 && { packages: [...new Set(packages)] }),
+      ...(dismiss.length > 0 && { dismiss: [...new Set(dismiss)] }),
+    };
     const policy = {
       placement,
       ...(rebalance === 'auto' ? { rebalance } : {}),

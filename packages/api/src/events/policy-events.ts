@@ -17,14 +17,20 @@ export function policyEvent(change: RecordChangeOf<'policy'>): EventContent | nu
     by,
     text: `${changes.join(', ')}${by === null ? '' : `, by ${by}`}`,
     details: recordTransition(change, (each) =>
-      pickDefined(each, ['placement', 'rebalance', 'etcd', 'packages']),
+      pickDefined(each, ['placement', 'rebalance', 'etcd', 'packages', 'dismiss']),
     ),
   };
 }
 
 function settingsOf(policy: Policy | null): Readonly<Record<string, string>> {
   const { placement = 'spread', rebalance = 'manual', etcd = 'default' } = policy ?? {};
-  return { placement, rebalance, etcd, packages: policy?.packages?.join(',') ?? 'empty' };
+  return {
+    placement,
+    rebalance,
+    etcd,
+    packages: policy?.packages?.join(',') ?? 'empty',
+    dismiss: policy?.dismiss?.join(',') ?? 'empty',
+  };
 }
 
 /** Returns an event if a restore was accepted or its hold has ended, and otherwise null. */

@@ -1,4 +1,4 @@
-import { conditionOf } from '@muster/core';
+import { conditionOf, missingSetupOf } from '@muster/core';
 import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
@@ -95,6 +95,7 @@ function renderProblems(
     revision: snapshot.revision,
     total: all.length,
     causes: problems,
+    notSetUp: missingSetupOf(snapshot, now),
     ...quorum,
     ...silence,
   };

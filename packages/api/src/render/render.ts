@@ -387,6 +387,7 @@ export function renderPolicy({ policy }: ClusterSnapshot): SchedulerPolicyBody {
     rebalance: policy?.rebalance ?? 'manual',
     etcd: policy?.etcd ?? 'default',
     ...(policy?.packages && { packages: policy.packages }),
+    ...(policy?.dismiss && { dismiss: policy.dismiss }),
     origin: policy?.origin ?? null,
   };
 }

@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
 import { nullIfUnsupported } from '@muster/client';
 import type { SchedulerPolicyBody } from '@muster/protocol';
-import { UsageError } from '../args/errors.ts';
+import { CommandFailedError, UsageError } from '../args/errors.ts';
 import { isDebianPackageName } from '../args/package-names.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
+import { checklistLines } from '../output/checklist-lines.ts';
 import { yesOption } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { textFormatOption } from '../output/print-data.ts';
@@ -27,11 +28,16 @@ export function defineClusterVerb(cluster: Command, context: CommandContext): vo
       assertFreshResponse(context);
     });
   cluster
+    .command('checklist')
+    .description('list what is not set up for production, with the commands')
+    .addOption(textFormatOption())
+    .action(() => showChecklist(context));
+  cluster
     .command('set')
     .description('change a setting; running units stay where they are')
     .argument(
       '<key=value>',
-      'placement=spread|pack, rebalance=manual|auto, etcd=default|large, packages=NAME,…, firewall=on|off or firewall-allow=NETWORK,…',
+      'placement=spread|pack, rebalance=manual|auto, etcd=default|large, packages=NAME,…, dismiss=ITEM,…, firewall=on|off or firewall-allow=NETWORK,…',
     )
     .addOption(yesOption())
     .addOption(textFormatOption())
@@ -45,11 +51,32 @@ export function defineClusterVerb(cluster: Command, context: CommandContext): vo
     });
 }
 
-function policyLine({ placement, rebalance, etcd, packages, origin }: SchedulerPolicyBody): string {
+async function showChecklist(context: CommandContext): Promise<void> {
+  const { notSetUp } = (await context.connect().problems().catch(nullIfUnsupported)) ?? {};
+  if (notSetUp === undefined)
+    throw new CommandFailedError('this musterd is too old for the checklist: upgrade it');
+  await context.printResult(notSetUp, () =>
+    notSetUp.length === 0 ? ['Everything on the checklist is set up.'] : checklistLines(notSetUp),
+  );
+  const codes = notSetUp.map(({ code }) => code).join(',');
+  if (notSetUp.some(({ isDismissed }) => !isDismissed))
+    context.printText(`To hide them in status: musterctl cluster set dismiss=${codes}`);
+  assertFreshResponse(context);
+}
+
+function policyLine({
+  placement,
+  rebalance,
+  etcd,
+  packages,
+  dismiss,
+  origin,
+}: SchedulerPolicyBody): string {
   const how = origin === null ? 'as nobody has set otherwise' : `set by ${origin.by}`;
   const tuning = etcd === 'large' ? ' etcd=large' : '';
   const list = packages === undefined ? '' : ` packages=${packages.join(',')}`;
-  return `placement=${placement} rebalance=${rebalance}${tuning}${list} (${how})`;
+  const hidden = dismiss === undefined ? '' : ` dismiss=${dismiss.join(',')}`;
+  return `placement=${placement} rebalance=${rebalance}${tuning}${list}${hidden} (${how})`;
 }
 
 type Setting = Partial<Omit<SchedulerPolicyBody, 'origin'>>;
@@ -76,9 +103,11 @@ function readPackages(list: string): string[] {
 function readSetting(pair: string): Setting {
   const list = /^packages=(.*)$/s.exec(pair)?.[1];
   if (list !== undefined) return { packages: readPackages(list) };
+  const items = /^dismiss=(.*)$/s.exec(pair)?.[1];
+  if (items !== undefined) return { dismiss: items.match(/[^, ]+/g) ?? [] };
   const setting = settings.get(pair);
   if (setting !== undefined) return setting;
   throw new UsageError(
-    `"${pair}" is none of ${[...settings.keys()].join(', ')}, packages=NAME, firewall=on, firewall=off, firewall-allow=NETWORK`,
+    `"${pair}" is none of ${[...settings.keys()].join(', ')}, packages=NAME, dismiss=ITEM, firewall=on, firewall=off, firewall-allow=NETWORK`,
   );
 }

@@ -262,9 +262,14 @@ export const machineHelp = {
   'cluster show': {
     examples: [['cluster show -o json', 'prints it as JSON']],
   },
+  'cluster checklist': {
+    details:
+      'The items are a trusted certificate, alerts, off-site backups, OS updates, the firewall, and the backups of sticky units. A missing one changes no exit status and sends no alert.',
+    examples: [['cluster checklist', 'prints a command for each missing item']],
+  },
   'cluster set': {
     details:
-      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back. packages= replaces the list of Debian packages that setup installs on each host, and installs nothing itself. firewall=on closes the ports of units to all but the machines of the cluster and the networks of firewall-allow=, and lists these ports first. The proxy and PublicPorts= stay open.',
+      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back. packages= replaces the list of Debian packages that setup installs on each host, and installs nothing itself. dismiss= names the items of "cluster checklist" that status and the web UI omit, or all. firewall=on closes the ports of units to all but the machines of the cluster and the networks of firewall-allow=, and lists these ports first. The proxy and PublicPorts= stay open.',
     examples: [
       ['cluster set placement=pack', 'fills one machine after the other'],
       ['cluster set placement=spread', 'chooses the least loaded machine again'],

@@ -35,6 +35,8 @@ export interface Policy {
   readonly etcd?: 'large';
   /** The Debian packages that `musterctl setup` installs on each host. */
   readonly packages?: readonly string[];
+  /** The codes of the checklist's items that `status` and the web UI omit, or `all`. */
+  readonly dismiss?: readonly string[];
   readonly origin: Origin;
   readonly modRevision: Revision;
 }

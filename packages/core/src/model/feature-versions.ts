@@ -41,6 +41,7 @@ const firstVersions = {
   failoverHistory: 21,
   routeAlert: 21,
   setupPackages: 21,
+  checklist: 22,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

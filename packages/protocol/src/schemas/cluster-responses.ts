@@ -1,6 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import {
   accessRoles,
+  checklistCodes,
   clusterProblemCodes,
   desiredStates,
   packingStrategies,
@@ -63,6 +64,7 @@ export const schedulerPolicyResponse = namedObject('Policy', {
     Type.String(),
     'The Debian packages that `musterctl setup` installs on each host.',
   ),
+  dismiss: optionalList(Type.String(), 'The codes of `notSetUp` that are dismissed, or `all`.'),
   origin: nullable(origin, { description: 'null: these are the defaults.' }),
 });
 
@@ -191,8 +193,21 @@ const problem = Type.Object(
   { title: 'Cause', description: 'One problem.' },
 );
 
+const missingItem = Type.Object({
+  code: Type.String({
+    description: `One of ${checklistCodes.join(', ')}. A later version may have others.`,
+  }),
+  title: Type.String(),
+  remedy: Type.String({ description: 'For people: how to set it up.' }),
+  isDismissed: Type.Boolean(),
+});
+
 export const clusterProblemsResponse = snapshotResponse('Causes', {
   total: uint({ description: 'The number of problems. 0: all is well.' }),
   causes: Type.Array(problem, { description: 'The first 100, the most general one first.' }),
   votes: Type.Optional(votes),
+  notSetUp: optionalList(
+    missingItem,
+    'The things that the cluster lacks for production. They are no problems.',
+  ),
 });

@@ -157,7 +157,10 @@ type EventDetails =
   | ChangeOf<MaintenanceEventType, Pick<Maintenance, 'cordon' | 'task'>>
   | ChangeOf<'loss-accepted' | 'machine-forgotten', Pick<MachineLoss, 'isForgotten'>>
   | ChangeOf<'restore-accepted' | 'restore-over', Pick<Restore, 'id' | 'hold'>>
-  | ChangeOf<'policy-changed', Pick<Policy, 'placement' | 'rebalance' | 'etcd' | 'packages'>>
+  | ChangeOf<
+      'policy-changed',
+      Pick<Policy, 'placement' | 'rebalance' | 'etcd' | 'packages' | 'dismiss'>
+    >
   | ChangeOf<Extract<EventType, `rebalance-${string}`>, RebalanceFacts>
   | EventOf<
       'rollout-begun' | 'rollout-done' | 'project-destroyed',

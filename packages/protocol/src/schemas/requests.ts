@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { checkUnitName, desiredStates } from '@muster/core';
+import { checklistCodes, checkUnitName, desiredStates } from '@muster/core';
 import { schedulerPolicyResponse } from './cluster-responses.ts';
 import { isMetadataValue } from './metadata.ts';
 import { quoted } from './quoted.ts';
@@ -198,11 +198,16 @@ export const schedulerPolicyPatch = strictObject(
     packages: Type.Optional(
       boundedRequestArray(debianPackage, { description: 'Replaces the list.' }),
     ),
+    dismiss: Type.Optional(
+      boundedRequestArray(enumOf([...checklistCodes, 'all']), {
+        description: 'Replaces the list.',
+      }),
+    ),
   },
   {
     title: 'PolicyPatch',
     minProperties: 1,
-    emptyFault: () => 'must have placement, rebalance, etcd or packages',
+    emptyFault: () => 'must have placement, rebalance, etcd, packages or dismiss',
   },
 );
 

@@ -319,6 +319,7 @@ export const { encode: encodePolicy, parse: parsePolicy } = singletonCodec<Polic
   rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),
   etcd: (f, name) => (f.optionalText(name) === 'large' ? 'large' : undefined),
   packages: field.optional(field.texts),
+  dismiss: field.optional(field.texts),
   origin: field.origin,
 });
 

@@ -28,6 +28,7 @@ export function OverviewView({ verdict }: { verdict: string }) {
       <ShowMoreList class="causes" items={cluster.answers.problems?.causes ?? []} first={6}>
         {(problem) => <ProblemCard key={problem.key} problem={problem} />}
       </ShowMoreList>
+      <NotSetUp />
       <UnderWay />
       <ProjectList />
       <div class="columns">
@@ -112,6 +113,26 @@ function LastLines({
         </samp>
       ))}
     </>
+  );
+}
+
+function NotSetUp() {
+  const all = usePage().cluster.answers.problems?.notSetUp ?? [];
+  const items = all.filter(({ isDismissed }) => !isDismissed);
+  if (items.length === 0) return null;
+  return (
+    <details class="not-set-up">
+      <summary>Not set up: {items.map(({ title }) => title).join(', ')}</summary>
+      {items.map(({ code, title, remedy }) => (
+        <p key={code}>
+          {title}: <code>{remedy}</code>
+        </p>
+      ))}
+      <p class="quiet">
+        To hide them:{' '}
+        <code>musterctl cluster set dismiss={all.map(({ code }) => code).join(',')}</code>
+      </p>
+    </details>
   );
 }
 

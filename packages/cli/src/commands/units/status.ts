@@ -19,6 +19,7 @@ import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { templateSummaryLine } from '../../lists/unit-groups.ts';
 import { isServingAndHealthy } from '../../lists/unit-rows.ts';
 import { dataBackupLines, dataBackupText } from '../../output/backup-lines.ts';
+import { notSetUpLine } from '../../output/checklist-lines.ts';
 import { clusterProblemLines } from '../../output/problem-lines.ts';
 import { clusterStatusLines } from '../../output/cluster-lines.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
@@ -74,6 +75,7 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
       causes: problems.causes,
       totalCauses: problems.total,
       votes: problems.votes,
+      notSetUp: problems.notSetUp,
     };
     await printData(terminal, output, {
       ...cluster,
@@ -89,6 +91,7 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
       ...rollouts.map(unfinishedRolloutLine),
       ...(updates === null ? [] : rebootStatusLines(updates)),
       ...dataBackupLines(dataBackups, Date.now()),
+      ...notSetUpLine(problems?.notSetUp),
       ...(problems === null ? [] : clusterProblemLines(problems, logs)),
     ];
     terminal.print(lines.join('\n'));

@@ -1,0 +1,89 @@
+import { backupSecretOf } from '../data/backup-job.ts';
+import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { letsEncryptStaging } from '../options/routing.ts';
+import { certificateFinder } from '../routes/proxy-credentials.ts';
+import { findProxyUnit } from '../routes/proxy-unit.ts';
+import { shortList } from '../text/first-few.ts';
+import { updateGroupOf } from '../updates/reboot-facts.ts';
+
+/** Something that a cluster in production should have, and this one lacks. It is no problem. */
+interface MissingItem {
+  readonly title: string;
+  readonly remedy: string;
+}
+
+const setup = 'musterctl setup HOSTS';
+
+const checks = {
+  certificates: missingCertificates,
+  alerts: ({ notify }) =>
+    notify?.hasWebhook || notify?.unit
+      ? null
+      : { title: 'alerts', remedy: 'musterctl notify set --webhook FILE' },
+  backups: ({ backupStorage, units }) =>
+    // The timer belongs to the example units/backup, which copies the cluster's backups too.
+    backupStorage !== null || units.get('backup.timer')?.project?.name === 'backup'
+      ? null
+      : { title: 'off-site backups', remedy: `${setup} --backup restic.env` },
+  updates: missingUpdates,
+  firewall: ({ firewall }) =>
+    firewall?.isOn ? null : { title: 'the firewall', remedy: 'musterctl cluster set firewall=on' },
+  data: missingDataBackups,
+} satisfies Record<string, (snapshot: ClusterSnapshot, now: number) => MissingItem | null>;
+
+export const checklistCodes = Object.keys(checks);
+
+/** Lists what is not set up, including the items that `cluster set dismiss=` hides. */
+export function missingSetupOf(snapshot: ClusterSnapshot, now: number) {
+  const dismissed = snapshot.policy?.dismiss ?? [];
+  return Object.entries(checks).flatMap(([code, check]) => {
+    const item = check(snapshot, now);
+    const isDismissed = dismissed.includes(code) || dismissed.includes('all');
+    return item === null ? [] : { code, ...item, isDismissed };
+  });
+}
+
+function missingCertificates(snapshot: ClusterSnapshot, now: number): MissingItem | null {
+  const { certificates } = findProxyUnit(snapshot) ?? {};
+  if (certificates !== 'internal' && certificates !== letsEncryptStaging) return null;
+  const servedFor = certificateFinder(snapshot.credentials, now);
+  const hosts = [...snapshot.routes.values()].filter(({ paths }) => paths.length > 0);
+  const needsCa = hosts.some(
+    ({ host, paths }) =>
+      paths.some(({ isPlain }) => !isPlain) && servedFor(host)?.certificate.source !== 'own',
+  );
+  if (hosts.length > 0 && !needsCa) return null;
+  return { title: 'a trusted certificate', remedy: `${setup} --certificates letsencrypt` };
+}
+
+function missingUpdates(snapshot: ClusterSnapshot): MissingItem | null {
+  const groups = [...snapshot.machines.values()]
+    .filter(({ system }) => system?.hasApt)
+    .map((machine) => updateGroupOf(snapshot, machine))
+    .filter((group) => snapshot.packageUpdates.get(group)?.install === undefined);
+  if (groups.length === 0) return null;
+  const remedy = groups.includes('default')
+    ? `${setup} --updates 02:00/4h`
+    : `musterctl updates set ${groups[0]} install=all soak=12h window=02:00/4h`;
+  return { title: 'OS updates', remedy };
+}
+
+function missingDataBackups(snapshot: ClusterSnapshot): MissingItem | null {
+  const factsOf = (unit: string) => currentFactsOf(snapshot, unit);
+  const hasStorage = (unit: string): boolean =>
+    snapshot.credentials.has(backupSecretOf(snapshot.units.get(unit)?.project?.name ?? ''));
+  const sticky = [...snapshot.pins.keys()].filter((unit) => factsOf(unit).isSticky).sort();
+  const withOption = sticky.filter((unit) => factsOf(unit).backup !== null);
+  const covered = new Set(withOption.flatMap((unit) => unitsTiedTo(snapshot, unit)));
+  const withoutOption = sticky.filter((unit) => !covered.has(unit));
+  const withoutStorage = withOption.filter((unit) => !hasStorage(unit));
+  if (withoutOption.length + withoutStorage.length === 0) return null;
+  return {
+    title: `a backup of ${shortList([...withoutOption, ...withoutStorage])}`,
+    remedy:
+      withoutOption.length > 0
+        ? 'add Backup=daily and BackupStop=yes to [X-Fleet], and run musterctl apply'
+        : `${setup} --backup restic.env`,
+  };
+}
