@@ -1,8 +1,9 @@
 import type { ClusterProblemsBody } from '@muster/protocol';
-import { keys } from '../../../registry/src/testing/fixture.ts';
+import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
 
+const keys = createKeyBuilder('/muster');
 let made: MadeUpCluster;
 
 beforeEach(async () => {

@@ -1,6 +1,6 @@
 import { createReadStream } from 'node:fs';
 import { createInterface } from 'node:readline';
-import { maxCredentialBytes } from '@muster/core';
+import { decodeLeniently, maxCredentialBytes } from '@muster/core';
 import { describeFsError } from '@muster/project-files';
 import { InterruptedError, UsageError } from './errors.ts';
 
@@ -63,4 +63,11 @@ export async function readTokenArgument(argument: string): Promise<string> {
     if (text.includes('\n') || text.length > 1000) break;
   }
   return text.trim();
+}
+
+export async function readSecretUrl(option: string, file: string): Promise<string> {
+  if (!/^https?:\/\//i.test(file)) return decodeLeniently(await readSecret(option, file)).trim();
+  throw new UsageError(
+    `${option} takes a file with the URL, or - for standard input, because other users can see arguments`,
+  );
 }

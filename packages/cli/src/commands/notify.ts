@@ -1,7 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import {
-  decodeLeniently,
   escapeControls,
   formatTimeSpan,
   maxNotifyAfterMs,
@@ -11,7 +10,7 @@ import {
 } from '@muster/core';
 import type { AlertSettingsBody, AlertSettingsPatch } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
-import { readSecret } from '../args/read-secret.ts';
+import { readSecretUrl } from '../args/read-secret.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { textFormatOption } from '../output/print-data.ts';
@@ -71,21 +70,14 @@ async function requestOf(options: SetOptions): Promise<AlertSettingsPatch> {
   if (webhook === '-' && heartbeat === '-' && !process.stdin.isTTY)
     throw new UsageError('only one URL can come from standard input: set one after the other');
   return {
-    ...(webhook !== undefined && { webhook: await readUrl('--webhook', webhook) }),
+    ...(webhook !== undefined && { webhook: await readSecretUrl('--webhook', webhook) }),
     ...(unit !== undefined && { unit: withDefaultSuffix(unit) }),
     ...(heartbeat !== undefined && {
-      heartbeat: heartbeat === false ? null : await readUrl('--heartbeat', heartbeat),
+      heartbeat: heartbeat === false ? null : await readSecretUrl('--heartbeat', heartbeat),
     }),
     ...(format !== undefined && { format }),
     ...(after !== undefined && { afterMs: after }),
   };
-}
-
-async function readUrl(option: string, file: string): Promise<string> {
-  if (!/^https?:\/\//i.test(file)) return decodeLeniently(await readSecret(option, file)).trim();
-  throw new UsageError(
-    `${option} takes a file with the URL, or - for standard input, because other users can see arguments`,
-  );
 }
 
 async function sendTest({ connect, printResult, printText }: CommandContext): Promise<void> {

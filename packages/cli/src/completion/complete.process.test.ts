@@ -279,7 +279,7 @@ test('every operand and every option value has a source or is listed as free tex
     '--env --share --address --etcd --wait --branch --tag --commit --path --profile --install ' +
     '--endpoint --timeout --tunnel --ssh-username --ssh-timeout --ssh-port --block-attempts ' +
     '--lines --since --until --grep --after --driver --etcd-key-prefix --request-timeout ' +
-    '--valid --name --max --most --plan --at-once --reason --recipient --revoke';
+    '--certificates --updates --valid --name --max --most --plan --at-once --reason --recipient --revoke';
   const { program } = await programFor('fleetctl', {});
   const all = [program, ...program.commands.flatMap((verb) => [verb, ...verb.commands])];
   const unknown = all

@@ -2,10 +2,11 @@
 export const setupHelp = {
   setup: {
     details:
-      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy and nftables, runs init and join, and logs you in. A new cluster gets the firewall and the proxy. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. Roles and other settings of a cluster that exists stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
+      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy and nftables, runs init and join, and logs you in. A new cluster gets the firewall, the proxy and rebalance=auto. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. --certificates, --backup, --webhook and --updates also work on a cluster that exists, whose roles and other settings stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
     examples: [
       ['setup root@a root@b root@c --install nodejs', 'makes a cluster of three servers'],
       ['setup root@a root@d', 'adds d to the cluster of the server a'],
+      ['setup root@a root@b root@c --backup restic.env', 'turns on off-site backups'],
     ],
   },
   init: {

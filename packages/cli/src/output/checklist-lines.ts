@@ -1,7 +1,7 @@
 import { escapeControls } from '@muster/core';
 import type { ClusterProblemsBody } from '@muster/protocol';
 
-type MissingItems = NonNullable<ClusterProblemsBody['notSetUp']>;
+export type MissingItems = NonNullable<ClusterProblemsBody['notSetUp']>;
 
 /** Returns the line of `musterctl status` about the things that are not set up, if there are any. */
 export function notSetUpLine(items: MissingItems = []): string[] {

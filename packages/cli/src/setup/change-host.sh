@@ -10,7 +10,8 @@ readonly upgrade_file=/var/lib/muster/setup-upgrade
 # Node.js runs from here, and /var/cache or /tmp may be mounted with noexec.
 readonly work_directory=/usr/lib/muster-setup
 
-absent_web_servers=()
+# These servers are turned off if the installation brings them.
+unwanted_servers=()
 
 # Each argument has the words of one call of ufw.
 run_ufw() {
@@ -33,17 +34,29 @@ upload() {
   cat >"$work_directory/$name"
 }
 
-note_absent_web_servers() {
-  local name
-  for name in apache2 caddy haproxy lighttpd nginx; do
-    systemctl cat "$name.service" &>/dev/null || absent_web_servers+=("$name")
+is_empty_or_missing() {
+  [[ ! -e $1 || -z $(find -H "$1" -mindepth 1 ! -type d -print -quit) ]]
+}
+
+# A database that has data from an earlier installation may be wanted back.
+note_unwanted_servers() {
+  local name names=(apache2 caddy haproxy lighttpd nginx)
+  if is_empty_or_missing /var/lib/postgresql && is_empty_or_missing /etc/postgresql; then
+    names+=(postgresql)
+  fi
+  if is_empty_or_missing /var/lib/redis; then
+    names+=(redis-server)
+  fi
+  for name in "${names[@]}"; do
+    systemctl cat "$name.service" &>/dev/null || unwanted_servers+=("$name")
   done
 }
 
-# Debian starts a web server that it installs, which would take the ports of muster's proxy.
+# Debian starts each server that it installs. A web server would take the ports of muster's proxy,
+# and clients would mistake a database for that of their project.
 clean_up_installation() {
   local name
-  for name in "${absent_web_servers[@]}"; do
+  for name in "${unwanted_servers[@]}"; do
     systemctl disable --now "$name.service" &>/dev/null || true
   done
   rm -rf "$work_directory"
@@ -99,7 +112,7 @@ install_packages() {
   local version=$1 mirror=$2 fallback=$3
   local packages=("${@:4}")
   export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
-  note_absent_web_servers
+  note_unwanted_servers
   trap clean_up_installation EXIT
   finish_interrupted_dpkg
   update_package_lists
@@ -190,6 +203,22 @@ deploy_proxy() {
   rm "$pending_file"
 }
 
+set_certificates() {
+  local authority=$1 directory=/run/muster-setup-proxy
+  install -d -m 0700 "$directory"
+  cd "$directory"
+  musterctl cat proxy.service | grep -v '^Certificates=' >proxy.service
+  printf '[X-Fleet]\nCertificates=%s\n' "$authority" >>proxy.service
+  musterctl apply --yes --project proxy .
+}
+
+turn_off_unattended_upgrades() {
+  install -m 0644 /dev/stdin /etc/apt/apt.conf.d/99muster <<'END'
+// muster installs the updates of this machine. Remove this file to use unattended-upgrades again.
+APT::Periodic::Unattended-Upgrade "0";
+END
+}
+
 run_step() {
   local step=$1
   shift
@@ -203,6 +232,9 @@ run_step() {
     join) join_cluster "$@" ;;
     turn-on-firewall) turn_on_firewall ;;
     deploy-proxy) deploy_proxy ;;
+    set-certificates) set_certificates "$@" ;;
+    turn-off-unattended-upgrades) turn_off_unattended_upgrades ;;
+    musterctl) musterctl "$@" ;;
     *)
       echo "unknown step: $step" >&2
       return 2

@@ -24,6 +24,9 @@ const changeMinutes = {
   join: 30,
   'turn-on-firewall': 5,
   'deploy-proxy': 15,
+  'set-certificates': 15,
+  'turn-off-unattended-upgrades': 2,
+  musterctl: 60,
 };
 
 export type InspectStep = keyof typeof inspectMinutes;

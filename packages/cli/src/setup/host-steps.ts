@@ -103,6 +103,12 @@ export async function closePorts(server: Host, step: StepReporter): Promise<void
   await server.change('turn-on-firewall', { onLine: step(server, 'turning on the firewall') });
 }
 
+/** Leaves the setting alone if somebody has changed the cluster since an interrupted run. */
+export async function turnOnRebalancing(server: Host): Promise<void> {
+  const { origin } = await askServer<SchedulerPolicyBody>(server, 'cluster');
+  if (origin === null) await askServer(server, 'cluster', 'set', 'rebalance=auto');
+}
+
 export function deployProxy(server: Host, step: StepReporter): Promise<void> {
   return server.change('deploy-proxy', { onLine: step(server, 'deploying the proxy') });
 }

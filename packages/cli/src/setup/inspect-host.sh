@@ -82,6 +82,12 @@ ufw_rules_if_enabled() {
   fi
 }
 
+unattended_upgrades_interval() {
+  if [[ -e /usr/bin/unattended-upgrade ]]; then
+    apt-config shell days APT::Periodic::Unattended-Upgrade
+  fi
+}
+
 probe() {
   local version=$1
   shift
@@ -99,6 +105,7 @@ probe() {
   field webServers stopped_but_enabled_web_servers
   field ufw ufw_rules_if_enabled
   field ufwIpv6 grep -Ei '^IPV6="?yes' /etc/default/ufw
+  field unattended unattended_upgrades_interval
   field pending cat "$pending_file"
   field upgrade ls "$upgrade_file"
   field membership cat /var/lib/muster/membership.json

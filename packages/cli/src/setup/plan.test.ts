@@ -25,6 +25,7 @@ function fresh(shown: string, changes: Partial<HostFacts> = {}): HostFacts {
     missing: ['haproxy', 'nodejs'],
     isMusterdActive: false,
     isUpgrading: false,
+    isUnattended: false,
     takenPorts: [],
     pending: null,
     member: null,

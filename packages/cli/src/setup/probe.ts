@@ -20,6 +20,8 @@ export interface HostFacts {
   readonly missing: readonly string[];
   readonly isMusterdActive: boolean;
   readonly isUpgrading: boolean;
+  /** Whether unattended-upgrades installs packages. */
+  readonly isUnattended: boolean;
   /** The ports of the proxy on which another program listens. */
   readonly takenPorts: readonly number[];
   /** The ports on which muster's proxy listens, out of 80 and 443. */
@@ -75,6 +77,7 @@ export async function probeHost(
     muster: ages.find((age) => age === text('muster')) ?? 'missing',
     missing: words('missing'),
     isUpgrading: text('upgrade') !== '',
+    isUnattended: /'(?!0')[^']/.test(text('unattended')),
     takenPorts: hasProxy ? [] : webPorts,
     proxyPorts: hasProxy ? webPorts : [],
     stoppedWebServers: words('webServers'),

@@ -4,6 +4,8 @@ import { CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { readLogin, savedClusterNames } from '../connection/logins.ts';
 import type { SshOptions } from '../connection/ssh-arguments.ts';
+import { checklistLines } from '../output/checklist-lines.ts';
+import type { MissingItems } from '../output/checklist-lines.ts';
 import { askYesOrNo, confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { formatTable } from '../output/table.ts';
@@ -17,6 +19,7 @@ import {
   readCluster,
   rememberPackages,
   runUfw,
+  turnOnRebalancing,
 } from './host-steps.ts';
 import type { StepReporter } from './host-steps.ts';
 import type { InstallationFiles } from './installation-files.ts';
@@ -27,6 +30,9 @@ import type { ClusterFacts, HostPlan, SetupWishes } from './plan.ts';
 import { probeHost } from './probe.ts';
 import type { HostFacts } from './probe.ts';
 import { saveDestinations, saveLogin } from './save-login.ts';
+import type { WantedSettings } from './settings-options.ts';
+import { applySettings, planSettings } from './settings.ts';
+import type { SettingChange } from './settings.ts';
 import type { Host } from './ssh-host.ts';
 import { missingUfwCommands, proxyPortsWithoutRule, surplusUfwDeletions } from './ufw.ts';
 import { visitorWarnings } from './visitors.ts';
@@ -37,6 +43,7 @@ export interface SetupOptions
   readonly address?: string;
   readonly debianEtcd?: boolean;
   readonly ufw?: boolean;
+  readonly settings: WantedSettings;
 }
 
 interface Setup extends Network {
@@ -47,6 +54,7 @@ interface Setup extends Network {
   readonly newPackages: readonly string[];
   readonly logins: SetupWishes['logins'];
   readonly step: StepReporter;
+  readonly settingChanges: readonly SettingChange[];
 }
 
 /** Probes all hosts, shows the plan, and carries it out. An interrupted run can safely be repeated. */
@@ -64,6 +72,7 @@ export async function setUpHosts(
   if (founds) {
     await initOn(first.host, address, step);
     await closePorts(first.host, step);
+    await turnOnRebalancing(first.host);
   }
   // This fails while a machine has an older muster, which must not keep hosts from joining.
   if (newPackages.length > 0)
@@ -87,9 +96,29 @@ export async function setUpHosts(
   saveDestinations(setup, present);
   const closed = await visitorWarnings(hosts);
   warn(context, closed);
+  await changeSettings(setup);
   const isPortTaken = hosts.some((host) => host.step === 'join' && host.takenPorts.length > 0);
   const isReachable = isNetworkOpen && !isPortTaken && closed.length === 0;
   context.terminal.print(closingLines(setup, isReachable).join('\n'));
+}
+
+/** Makes the planned changes, and lists what is still not set up. */
+async function changeSettings({ context, first, settingChanges }: Setup): Promise<void> {
+  const { terminal } = context;
+  const failures = await applySettings(settingChanges, (line) => terminal.print(line));
+  const missing = await askServer<MissingItems>(first.host, 'cluster', 'checklist').catch(
+    (error: unknown) => {
+      warn(context, [`cannot tell what is not set up: ${messageOf(error)}`]);
+      return [];
+    },
+  );
+  for (const line of checklistLines(missing.filter(({ isDismissed }) => !isDismissed)))
+    terminal.print(line);
+  if (failures.length > 0)
+    refuse(
+      failures,
+      'the cluster runs, but these settings have failed: correct them, and run setup again',
+    );
 }
 
 async function prepare(
@@ -129,7 +158,8 @@ async function prepare(
   };
   const network = await readNetwork({ hosts, first, cluster }, options.address);
   const newPackages = options.install.filter((name) => !cluster.packages.includes(name));
-  return { ...network, context, options, source, newPackages, logins, step };
+  const settingChanges = await planSettings(network, options.settings);
+  return { ...network, context, options, source, newPackages, logins, step, settingChanges };
 }
 
 async function clusterFacts(
@@ -174,7 +204,7 @@ async function confirmPlanAndOpenNetwork(setup: Setup) {
     warn(context, ['ufw stays as it is: add these rules yourself, or run setup with --ufw']);
     checked = await check();
   }
-  if (hosts.some((host) => changesOf(host, source).length > 0))
+  if (setup.settingChanges.length > 0 || hosts.some((host) => changesOf(host, source).length > 0))
     await confirm(terminal, options, 'Make these changes?');
   if (checked !== null) {
     const lacksRule = hosts.some((host) => proxyPortsWithoutRule(host).length > 0);
@@ -245,7 +275,7 @@ function changesOf(
 }
 
 function planLines(
-  { hosts, first, source, cluster, newPackages }: Setup,
+  { hosts, first, source, cluster, newPackages, settingChanges }: Setup,
   address: string,
 ): string[] {
   const rows = hosts.map((host) => {
@@ -264,6 +294,7 @@ function planLines(
         ]
       : []),
     ...(newPackages.length > 0 ? [`Later hosts will get ${newPackages.join(', ')} too.`] : []),
+    ...settingChanges.map(({ name, text }) => escapeControls(`Set up ${name}: ${text}`)),
   ];
 }
 

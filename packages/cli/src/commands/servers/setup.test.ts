@@ -22,3 +22,10 @@ test.each(['git;id', 'git$(id)', "git'", 'git,--purge', 'openssh-server-', './a.
   'the package %j is refused',
   (name) => expect(() => parse('a', `--install=${name}`)).toThrow('names of Debian packages'),
 );
+
+test.each([
+  '--certificates=lets-encrypt',
+  '--certificates=http://ca.test/dir',
+  '--certificates=https://a/\nUser=x',
+  '--updates=nightly',
+])('the setting %j is refused', (option) => expect(() => parse('a', option)).toThrow('is invalid'));

@@ -13,13 +13,16 @@ import { yesOption } from '../../output/confirm.ts';
 import { givenPackage, ownPackage } from '../../setup/installation-files.ts';
 import { setUpHosts } from '../../setup/set-up-hosts.ts';
 import type { SetupOptions } from '../../setup/set-up-hosts.ts';
+import { readWantedSettings, settingsOptions } from '../../setup/settings-options.ts';
+import type { SettingsOptions } from '../../setup/settings-options.ts';
 import { HostError, SshHost } from '../../setup/ssh-host.ts';
 import { parseClusterName } from '../access/login.ts';
 
-type Options = Omit<SetupOptions, 'install'> & {
-  readonly install?: string[];
-  readonly package?: string;
-};
+type Options = Omit<SetupOptions, 'install' | 'settings'> &
+  SettingsOptions & {
+    readonly install?: string[];
+    readonly package?: string;
+  };
 
 export function defineSetupVerb(verb: Command, context: CommandContext): void {
   verb
@@ -40,36 +43,43 @@ export function defineSetupVerb(verb: Command, context: CommandContext): void {
     .option('--address <ip>', "the first host's address in a new cluster")
     .option('--package <file>', "install this .deb of muster, not this musterctl's version")
     .option('--debian-etcd', 'on Debian 13, take its older etcd if no mirror has the pinned one')
-    .option('--ufw', 'add the rules that hosts with ufw need, without asking')
-    .addOption(yesOption())
-    .action(async (destinations: SshDestination[]) => {
-      for (const option of ['endpoint', 'tunnel', 'cluster']) {
-        if (verb.getOptionValueSourceWithGlobals(option) !== 'cli') continue;
-        throw new UsageError(
-          `setup reaches its hosts with ssh and your ssh_config, so it takes no --${option}`,
-        );
-      }
-      const { tunnel: _tunnel, ...options } = verb.optsWithGlobals<Options>();
-      const scratch = mkdtempSync(join(tmpdir(), 'muster-'));
-      const socket = (i: number) => (process.platform === 'win32' ? null : join(scratch, `${i}`));
-      const hosts = destinations.map((each, i) => new SshHost(each, options, socket(i)));
-      if (process.platform === 'win32')
-        context.terminal.printError(
-          'On Windows, ssh logs in again for each step, so use a key in ssh-agent.',
-        );
-      try {
-        const own =
-          options.package === undefined &&
-          ownPackage(scratch, (line) => context.terminal.print(line));
-        const first = await connectAll(context, hosts);
-        const source = own || (await givenPackage(options.package ?? '', first));
-        await setUpHosts(context, hosts, source, { install: [], ...options });
-      } finally {
-        context.terminal.progress(null);
-        for (const host of hosts) host.close();
-        rmSync(scratch, { recursive: true, force: true });
-      }
-    });
+    .option('--ufw', 'add the rules that hosts with ufw need, without asking');
+  for (const option of [...settingsOptions(), yesOption()]) verb.addOption(option);
+  verb.action((destinations: SshDestination[]) => runSetup(verb, context, destinations));
+}
+
+async function runSetup(
+  verb: Command,
+  context: CommandContext,
+  destinations: readonly SshDestination[],
+): Promise<void> {
+  for (const option of ['endpoint', 'tunnel', 'cluster']) {
+    if (verb.getOptionValueSourceWithGlobals(option) !== 'cli') continue;
+    throw new UsageError(
+      `setup reaches its hosts with ssh and your ssh_config, so it takes no --${option}`,
+    );
+  }
+  const { tunnel: _tunnel, ...options } = verb.optsWithGlobals<Options>();
+  const settings = await readWantedSettings(options);
+  const install = [...new Set([...(options.install ?? []), ...(settings.backup?.packages ?? [])])];
+  const scratch = mkdtempSync(join(tmpdir(), 'muster-'));
+  const socket = (i: number) => (process.platform === 'win32' ? null : join(scratch, `${i}`));
+  const hosts = destinations.map((each, i) => new SshHost(each, options, socket(i)));
+  if (process.platform === 'win32')
+    context.terminal.printError(
+      'On Windows, ssh logs in again for each step, so use a key in ssh-agent.',
+    );
+  try {
+    const own =
+      options.package === undefined && ownPackage(scratch, (line) => context.terminal.print(line));
+    const first = await connectAll(context, hosts);
+    const source = own || (await givenPackage(options.package ?? '', first));
+    await setUpHosts(context, hosts, source, { ...options, install, settings });
+  } finally {
+    context.terminal.progress(null);
+    for (const host of hosts) host.close();
+    rmSync(scratch, { recursive: true, force: true });
+  }
 }
 
 /** Connects to one host after the other, because ssh may ask questions. Returns the first. */

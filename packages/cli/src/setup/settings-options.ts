@@ -1,0 +1,95 @@
+import { X509Certificate } from 'node:crypto';
+import { InvalidArgumentError, Option } from 'commander';
+import { decodeLeniently, notifyFormats, parseUpdateWindow, succeeds } from '@muster/core';
+import { isAcmeDirectoryUrl, letsEncryptStaging } from '@muster/core/routes';
+import { UsageError } from '../args/errors.ts';
+import { readSecret, readSecretUrl } from '../args/read-secret.ts';
+import { readResticEnv } from '../backups/read-restic-env.ts';
+import type { ResticEnv } from '../backups/read-restic-env.ts';
+
+export interface SettingsOptions {
+  readonly certificates?: string;
+  readonly acmeRoot?: string;
+  readonly backup?: string;
+  readonly webhook?: string;
+  readonly webhookFormat?: string;
+  readonly updates?: string;
+}
+
+/** The settings that the user has named, with the contents of their files. */
+export interface WantedSettings {
+  readonly certificates?: { readonly authority: string; readonly root: string | undefined };
+  readonly backup?: ResticEnv;
+  readonly webhook?: { readonly url: string; readonly format: string | undefined };
+  readonly updateWindow?: string;
+}
+
+export function settingsOptions(): Option[] {
+  return [
+    new Option(
+      '--certificates <ca>',
+      'letsencrypt, letsencrypt-staging, internal, or the URL of an ACME directory',
+    ).argParser(parseAuthority),
+    new Option('--acme-root <file>', "the root certificate of a private CA's own server"),
+    new Option('--backup <file>', 'a restic.env that names the storage for all backups'),
+    new Option('--webhook <file>', 'a file with the URL that gets alerts'),
+    new Option('--webhook-format <format>', 'of the alerts').choices(notifyFormats),
+    new Option(
+      '--updates <window>',
+      'install OS updates in this window, such as 02:00/4h',
+    ).argParser(parseWindow),
+  ];
+}
+
+/** Reads and checks the files before any host is contacted. @throws {UsageError} */
+export async function readWantedSettings(options: SettingsOptions): Promise<WantedSettings> {
+  const {
+    certificates: authority,
+    acmeRoot,
+    backup,
+    webhook,
+    webhookFormat: format,
+    updates,
+  } = options;
+  if (acmeRoot !== undefined && authority?.startsWith('https:') !== true)
+    throw new UsageError("--acme-root needs --certificates with the URL of the CA's directory");
+  if (format !== undefined && webhook === undefined)
+    throw new UsageError('--webhook-format needs --webhook');
+  if ([acmeRoot, backup, webhook].filter((file) => file === '-').length > 1)
+    throw new UsageError('only one option can read standard input: name files for the others');
+  const root = acmeRoot === undefined ? undefined : await readRoot(acmeRoot);
+  return {
+    ...(authority !== undefined && { certificates: { authority, root } }),
+    ...(backup !== undefined && { backup: await readResticEnv(backup) }),
+    ...(webhook !== undefined && { webhook: { url: await readWebhook(webhook), format } }),
+    ...(updates !== undefined && { updateWindow: updates }),
+  };
+}
+
+function parseAuthority(text: string): string {
+  if (text === 'letsencrypt-staging') return letsEncryptStaging;
+  if (text === 'letsencrypt' || text === 'internal' || isAcmeDirectoryUrl(text)) return text;
+  throw new InvalidArgumentError(
+    'It must be letsencrypt, letsencrypt-staging, internal, or the https:// URL of an ACME directory.',
+  );
+}
+
+function parseWindow(text: string): string {
+  const window = parseUpdateWindow(text);
+  if (typeof window === 'string') throw new InvalidArgumentError(window);
+  return text;
+}
+
+async function readRoot(file: string): Promise<string> {
+  const pem = decodeLeniently(await readSecret('--acme-root', file));
+  if (succeeds(() => new X509Certificate(pem)) && !pem.includes('PRIVATE KEY')) return pem;
+  throw new UsageError(`${file} must have a certificate in the format PEM, and no private key`);
+}
+
+async function readWebhook(file: string): Promise<string> {
+  const url = await readSecretUrl('--webhook', file);
+  if (/^https?:\/\/\S+$/i.test(url) && URL.canParse(url)) return url;
+  throw new UsageError(
+    `${file} must have one URL that begins with https:// or http://, and nothing else`,
+  );
+}

@@ -1,0 +1,78 @@
+import type { Network } from './network.ts';
+import { applySettings, planSettings } from './settings.ts';
+import type { WantedSettings } from './settings-options.ts';
+import type { Host } from './ssh-host.ts';
+
+interface Given {
+  /** The JSON responses of the server's musterctl, by its arguments. */
+  readonly responses?: Record<string, unknown>;
+  readonly failing?: string;
+}
+
+/** The server a is a member, b joins, and both have unattended-upgrades. */
+async function setUp(wanted: WantedSettings, { responses = {}, failing }: Given = {}) {
+  const calls: string[] = [];
+  const hostPlan = (id: string, step: 'join' | null) => {
+    const read: Host['read'] = async (_, { args = [] } = {}) => {
+      if (args.includes('off')) calls.push(`${id} musterctl ${args.join(' ')}`);
+      return JSON.stringify(responses[args.join(' ')] ?? { machines: [], settings: null });
+    };
+    const change: Host['change'] = async (name, { args = [] } = {}) => {
+      calls.push([id, name, ...args].join(' '));
+      if (failing !== undefined && args.includes(failing)) throw new Error('refused');
+    };
+    return { id, shown: id, step, isUnattended: true, host: { read, change } } as Network['first'];
+  };
+  const first = hostPlan('a', null);
+  const changes = await planSettings({ first, hosts: [first, hostPlan('b', 'join')] }, wanted);
+  return { failures: await applySettings(changes, () => {}), calls };
+}
+
+const updateWindow = '02:00/4h';
+const installing = { machines: [], packageRollouts: [{ group: 'default', install: 'security' }] };
+const webhook = { url: 'https://chat.test/SECRET', format: undefined };
+
+test('without options, a cluster that installs no updates keeps unattended-upgrades', async () => {
+  expect((await setUp({})).calls).toEqual([]);
+});
+
+test('unattended-upgrades is turned off only after muster has taken over', async () => {
+  const set = 'a musterctl updates set window=02:00/4h install=all soak=12h';
+  expect((await setUp({ updateWindow })).calls).toEqual([
+    set,
+    'a turn-off-unattended-upgrades',
+    'b turn-off-unattended-upgrades',
+  ]);
+  expect(await setUp({ updateWindow }, { failing: 'updates' })).toEqual({
+    calls: [set],
+    failures: ['OS updates: refused'],
+  });
+});
+
+test('chosen settings of updates, and machines of other groups, stay as they are', async () => {
+  const updates = { ...installing, machines: [{ machine: 'a', group: 'db' }] };
+  expect((await setUp({ updateWindow }, { responses: { updates } })).calls).toEqual([
+    'a musterctl updates set window=02:00/4h',
+    'b turn-off-unattended-upgrades',
+  ]);
+});
+
+test('a host that joins a cluster with updates does not install its own', async () => {
+  const { calls } = await setUp({}, { responses: { updates: installing } });
+  expect(calls).toEqual(['b turn-off-unattended-upgrades']);
+});
+
+test('a first webhook that fails its test is removed, and the other settings are made', async () => {
+  const { calls, failures } = await setUp({ webhook, updateWindow }, { failing: 'test' });
+  expect(failures).toEqual(['alerts: refused']);
+  expect(calls.join()).toMatch(/notify off.*updates set/);
+  expect(calls.join()).not.toContain('SECRET');
+});
+
+test('a proxy that shares its project is not applied without the other units', async () => {
+  const units = ['keepalived.service', 'proxy.service'].map((name) => ({ name, project: 'proxy' }));
+  const certificates = { authority: 'letsencrypt', root: undefined };
+  await expect(
+    setUp({ certificates }, { responses: { 'list-unit-files': units } }),
+  ).rejects.toThrow('nothing was changed');
+});

@@ -1,0 +1,146 @@
+import { messageOf } from '@muster/core';
+import { acmeRootCredential } from '@muster/core/routes';
+import type { AlertSettingsBody, OsUpdatesBody, UnitBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import { askServer } from './host-steps.ts';
+import type { Network } from './network.ts';
+import { refuse } from './plan.ts';
+import type { WantedSettings } from './settings-options.ts';
+import type { Host } from './ssh-host.ts';
+
+/** One change of the cluster's settings. Each is safe to repeat. */
+export interface SettingChange {
+  readonly name: string;
+  /** Describes the change in the plan. */
+  readonly text: string;
+  apply(onLine: (line: string) => void): Promise<void>;
+}
+
+type Hosts = Pick<Network, 'hosts' | 'first'>;
+type Wanted<Name extends keyof WantedSettings> = NonNullable<WantedSettings[Name]>;
+
+/** Changes nothing. @throws {CommandFailedError} if a setting does not fit the cluster */
+export async function planSettings(hosts: Hosts, wanted: WantedSettings): Promise<SettingChange[]> {
+  const { certificates, webhook, updateWindow, backup } = wanted;
+  const { host: server, step } = hosts.first;
+  if (certificates !== undefined && step !== 'init') await assertProxyStandsAlone(server);
+  // The first backup comes last, so that it contains the other settings.
+  return [
+    ...(certificates === undefined ? [] : [certificatesChange(server, certificates)]),
+    ...(webhook === undefined ? [] : [webhookChange(server, webhook)]),
+    ...(await updatesChanges(hosts, updateWindow)),
+    ...(backup === undefined ? [] : [backupChange(server, backup)]),
+  ];
+}
+
+/** A change that fails does not keep the others from being made. @returns the failures */
+export async function applySettings(
+  changes: readonly SettingChange[],
+  print: (line: string) => void,
+): Promise<string[]> {
+  const failures: string[] = [];
+  for (const change of changes) {
+    print(`Setting up ${change.name}`);
+    await change
+      .apply((line) => print(`  ${line}`))
+      .catch((error: unknown) => void failures.push(`${change.name}: ${messageOf(error)}`));
+  }
+  return failures;
+}
+
+/** setup applies the project anew from the stored proxy, which would drop its other units. */
+async function assertProxyStandsAlone(server: Host): Promise<void> {
+  const units = await askServer<UnitBody[]>(server, 'list-unit-files');
+  const names = units.filter(({ project }) => project === 'proxy').map(({ name }) => name);
+  if (names.join() === 'proxy.service') return;
+  refuse([
+    '--certificates needs a project "proxy" that has only proxy.service: set Certificates= in the unit file of your proxy instead, and apply it',
+  ]);
+}
+
+function certificatesChange(
+  server: Host,
+  { authority, root }: Wanted<'certificates'>,
+): SettingChange {
+  const terms = authority === 'internal' ? '' : ', which accepts the terms of that CA';
+  return {
+    name: 'certificates',
+    text: `Certificates=${authority} in proxy.service${terms}`,
+    apply: async () => {
+      if (root !== undefined)
+        await server.change('musterctl', {
+          args: ['credential', 'set', acmeRootCredential],
+          input: root,
+        });
+      await server.change('set-certificates', { args: [authority] });
+    },
+  };
+}
+
+function webhookChange(server: Host, { url, format }: Wanted<'webhook'>): SettingChange {
+  const args = ['notify', 'set', '--webhook', '-', ...(format ? ['--format', format] : [])];
+  return {
+    name: 'alerts',
+    text: `to the webhook at ${new URL(url).host}, with a test message`,
+    apply: async (onLine) => {
+      const { settings } = await askServer<AlertSettingsBody>(server, 'notify', 'show');
+      await server.change('musterctl', { args, input: url });
+      try {
+        await server.change('musterctl', { args: ['notify', 'test'] });
+      } catch (error) {
+        if (settings !== null)
+          throw new CommandFailedError(
+            `${messageOf(error)}. The new URL is stored, so correct that now`,
+          );
+        // Otherwise the checklist would count a webhook that has never worked.
+        await askServer(server, 'notify', 'off');
+        throw error;
+      }
+      onLine('The webhook has accepted the test message.');
+    },
+  };
+}
+
+/** Without a window, this only prepares new hosts of a cluster that installs updates already. */
+async function updatesChanges(
+  { hosts, first }: Hosts,
+  window: string | undefined,
+): Promise<SettingChange[]> {
+  const unattended = hosts.filter(
+    ({ isUnattended, step }) => isUnattended && (window !== undefined || step !== null),
+  );
+  if (window === undefined && unattended.length === 0) return [];
+  const now = first.step === 'init' ? null : await askServer<OsUpdatesBody>(first.host, 'updates');
+  const isChosen = now?.packageRollouts?.some(
+    ({ group, install }) => group === 'default' && install !== null,
+  );
+  if (window === undefined && !isChosen) return [];
+  const settings =
+    window === undefined
+      ? []
+      : [`window=${window}`, ...(isChosen ? [] : ['install=all', 'soak=12h'])];
+  const managed = unattended.filter(
+    ({ id }) => !now?.machines.some(({ machine, group }) => machine === id && group !== 'default'),
+  );
+  const parts = [
+    settings.length > 0 && `${settings.join(' ')}, with rolling reboots`,
+    managed.length > 0 &&
+      `turn unattended-upgrades off on ${managed.map(({ shown }) => shown).join(', ')}`,
+  ];
+  const apply: SettingChange['apply'] = async (onLine) => {
+    if (settings.length > 0)
+      await first.host.change('musterctl', { args: ['updates', 'set', ...settings], onLine });
+    // This comes second, so that a failure leaves no host without any updates.
+    for (const { host } of managed) await host.change('turn-off-unattended-upgrades');
+  };
+  return [{ name: 'OS updates', text: parts.filter(Boolean).join('; '), apply }];
+}
+
+function backupChange(server: Host, { location, text: input }: Wanted<'backup'>): SettingChange {
+  return {
+    name: 'backups',
+    text: `to ${location}`,
+    apply: (onLine) =>
+      server.change('musterctl', { args: ['backup-storage', 'set', '-'], input, onLine }),
+  };
+}
