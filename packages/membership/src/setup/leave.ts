@@ -1,4 +1,4 @@
-import { readdir } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createApiClient, UnreachableError } from '@muster/client';
 import { messageOf, StoreUnavailableError } from '@muster/core';
@@ -41,6 +41,8 @@ import { printDrainPreview, stickyUnitsWarning } from './preview-leave.ts';
 import { disableServices, stopMusterd } from './services.ts';
 
 const forcedDrainMs = 60_000;
+/** `musterctl setup --updates` turns unattended-upgrades off with this file. */
+const aptSettingsPath = '/etc/apt/apt.conf.d/99muster';
 
 /** Removes this machine from its cluster. A later run resumes from `Membership.leaving`. */
 export async function leave(setup: Setup, request: LeaveRequest): Promise<void> {
@@ -77,6 +79,7 @@ export async function leave(setup: Setup, request: LeaveRequest): Promise<void> 
   else await etcd.setAside();
   await removeOtherClusterState(setup, null);
   await removeStateFiles(setup, 'setup-step', 'setup-upgrade');
+  await rm(aptSettingsPath, { force: true });
   await removeStateFiles(setup, pendingCaFileName, 'restore/work', 'tls', 'membership.json');
   say(`${facts.hostname} has left the cluster. musterd is stopped.`);
   const aside = (await readdir(config.state)).filter((name) =>
