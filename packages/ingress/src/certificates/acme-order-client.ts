@@ -1,4 +1,3 @@
-import { rootCertificates } from 'node:tls';
 import { httpRequestOnce } from '@muster/client';
 import type { HttpResponse } from '@muster/client';
 import { backoffMs, messageOf } from '@muster/core';
@@ -117,8 +116,7 @@ export class AcmeOrderClient {
   }
 
   async #send(method: string, address: string, body?: string): Promise<HttpResponse> {
-    const { clock, signal, ca: root } = this.#options;
-    const ca = root && [root, ...rootCertificates].join('\n');
+    const { clock, signal, ca } = this.#options;
     const url = URL.canParse(address) ? new URL(address) : null;
     if (url?.protocol !== 'https:')
       throw new AcmeError(`the CA's URL ${address} does not use https`);

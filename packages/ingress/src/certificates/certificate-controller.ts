@@ -165,7 +165,9 @@ export class CertificateController {
       },
     );
     if (accountKey === null) return;
-    const hasRoot = access.view.snapshot().credentials.has(acmeRootCredential);
+    // The root of an earlier private CA must not break a change to Let's Encrypt.
+    const isPublic = new URL(directory).hostname.endsWith('.letsencrypt.org');
+    const hasRoot = !isPublic && access.view.snapshot().credentials.has(acmeRootCredential);
     const ca = hasRoot ? await access.leadership.certificates.acmeRoot() : undefined;
     if (!(await writeRoute(access, { ...route, order: begun }))) return;
     this.#isOrdering = true;

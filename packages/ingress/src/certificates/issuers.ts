@@ -10,7 +10,7 @@ export interface AcmeOrderRequest {
   readonly directory: string;
   readonly accountKey: string;
   readonly host: string;
-  /** A root certificate for HTTPS requests to the CA, besides the public ones. */
+  /** The root certificate for HTTPS requests to the CA. It replaces Node's default roots. */
   readonly ca?: string | undefined;
 }
 
