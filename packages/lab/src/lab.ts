@@ -344,13 +344,17 @@ export async function waitFor<T>(
 }
 
 /** Waits until `read` returns a text, or one that matches. */
-export function untilText(read: () => Promise<string>, wanted: string | RegExp): Promise<string> {
+export function untilText(
+  read: () => Promise<string>,
+  wanted: string | RegExp,
+  timeoutMs = 120_000,
+): Promise<string> {
   const probe = async () => {
     const saw = await read();
     const done = typeof wanted === 'string' ? saw === wanted : wanted.test(saw);
     return done ? { done, value: saw } : { done, saw };
   };
-  return waitFor(String(wanted), probe, 120_000);
+  return waitFor(String(wanted), probe, timeoutMs);
 }
 
 function wayArgs(way: CableWay | undefined): string[] {

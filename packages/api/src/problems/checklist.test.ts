@@ -46,7 +46,7 @@ test('the internal CA is reported until each host has its own certificate', asyn
 test('a sticky unit needs both the option and a storage', async () => {
   const addSticky = (unit: string, lines: string): void => {
     made.addUnit(unit, 0, { fleet: `Sticky=yes\n${lines}` });
-    made.api.cluster.store.put(keys.pin(unit), JSON.stringify({ machine: idOf(0) }));
+    made.api.cluster.store.put(keys.home(unit), JSON.stringify({ machine: idOf(0) }));
   };
   addSticky('db.service', 'Backup=daily');
   addSticky('files.service', 'MachineOf=db.service');

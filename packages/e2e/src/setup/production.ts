@@ -1,0 +1,157 @@
+import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { Outside } from '@muster/lab/fixtures/outside';
+import { Pebble } from '@muster/lab/fixtures/pebble';
+import { untilText } from '@muster/lab/lab';
+import type { Lab } from '@muster/lab/lab';
+import { sh } from '@muster/lab/packages';
+import { StorageServer } from '../data/storage-server.ts';
+import { Laptop } from './laptop.ts';
+
+const djangoPackages = [
+  'python3-django',
+  'python3-gunicorn',
+  'python3-whitenoise',
+  'python3-psycopg',
+];
+
+/** The first three lines fit only the laptop. */
+const dotEnv = `PORT=3000
+NODE_ENV=development
+DATABASE_URL=postgres://localhost/shop
+export GREETING="Hello,\\nworld" # shown on the front page
+`;
+
+const expressFiles = {
+  '.env': dotEnv,
+  'package.json': JSON.stringify({
+    name: 'shop',
+    scripts: { start: 'node app.js' },
+    dependencies: { express: '5.1.0', pg: '8.16.3' },
+  }),
+  'db.js': `const { Pool } = require('pg');
+module.exports = new Pool({ connectionString: process.env.DATABASE_URL }).on('error', console.error);
+`,
+  'migrate.js': `const db = require('./db');
+db.query('CREATE TABLE IF NOT EXISTS orders (item text)').then(() => db.end());
+`,
+  'app.js': `const db = require('./db');
+require('express')()
+  .get('/', (_, res) => res.json([process.env.GREETING, process.env.NODE_ENV]))
+  .get('/orders', async (_, res) => res.json((await db.query('TABLE orders')).rows))
+  .post('/orders/:item', async (req, res) => {
+    await db.query('INSERT INTO orders VALUES ($1)', [req.params.item]);
+    res.end();
+  })
+  .listen(process.env.PORT);
+`,
+};
+
+const receiver = `require('http').createServer((req, res) => {
+  req.on('end', () => res.end()).pipe(process.stdout, { end: false });
+}).listen(9100)`;
+
+/** Bare hosts and a laptop with an application, beside a CA, an S3 server and a receiver of alerts. */
+export class Production {
+  readonly laptop: Laptop;
+  readonly #lab: Lab;
+  readonly #outside: Outside;
+  readonly #pebble: Pebble;
+  #storage: StorageServer | undefined;
+  #alerts: readonly string[] = [];
+
+  constructor(lab: Lab) {
+    this.#lab = lab;
+    this.laptop = new Laptop(lab);
+    this.#outside = new Outside(lab);
+    this.#pebble = new Pebble(this.#outside);
+  }
+
+  async boot(machines: number): Promise<void> {
+    const [lab, { laptop }] = [this.#lab, this];
+    const home = `${laptop.directory}/home`;
+    const packages = `nodejs postgresql restic unattended-upgrades ${djangoPackages.join(' ')}`;
+    await laptop.boot(machines, 'bare-trixie', packages);
+    const { address } = await lab.machine(1);
+    const hosts = 'shop.example.org blog.example.org';
+    copyFileSync(await this.#pebble.start({ lab }, hosts, 90 * 86_400, address), `${home}/ca.pem`);
+    copyFileSync(this.#pebble.serverRoot, `${home}/acme.pem`);
+    this.#storage = await StorageServer.start(lab, 's3');
+    writeFileSync(`${home}/restic.env`, this.#storage.env());
+    this.#alerts = this.#outside.start([process.execPath, '-e', receiver]).lines;
+    writeFileSync(`${home}/webhook.txt`, `http://${address.replace(/\d+$/, '1')}:9100/\n`);
+    mkdirSync(`${home}/shop`);
+    for (const [name, text] of Object.entries(expressFiles))
+      writeFileSync(`${home}/shop/${name}`, text);
+    await sh(
+      'npm install --ignore-scripts --no-audit --no-update-notifier; chown -R 65534:65534 .',
+      `${home}/shop`,
+    );
+  }
+
+  /** Returns the first command. Its window is closed during the test, so that nothing reboots. */
+  setupCommand(hosts: string): string {
+    const hour = `${(new Date().getUTCHours() + 6) % 24}`.padStart(2, '0');
+    return `musterctl setup --yes ${hosts} --install nodejs,postgresql \
+      --certificates ${this.#pebble.directory} --acme-root ~/acme.pem \
+      --backup ~/restic.env --webhook ~/webhook.txt --updates ${hour}:00/4h`;
+  }
+
+  /** Runs the other three commands, and waits for the migrated table behind pebble's certificate. */
+  async deployExpress(): Promise<string> {
+    const said = await this.laptop.sh(`cd shop
+      musterctl new node --host shop.example.org --with postgres --migrate 'node migrate.js'
+      musterctl env import shop .env
+      musterctl apply --yes units`);
+    await untilText(() => this.request('shop.example.org/orders'), '[]');
+    return said;
+  }
+
+  /** Deploys the output of `django-admin startproject` as a second project. */
+  async deployDjango(hosts: string): Promise<void> {
+    await this.laptop.sh(`musterctl setup --yes ${hosts} --install ${djangoPackages.join()}`);
+    const archive = await this.#lab.sh(
+      1,
+      'cd /tmp; django-admin startproject blog; tar -cz blog | base64 -w 0',
+    );
+    await this.laptop.sh(`echo ${archive} | base64 -d | tar -xz; cd blog; cp ../shop/.env .
+      musterctl new django --host blog.example.org --with postgres
+      musterctl env import blog .env
+      musterctl apply --yes units`);
+    await untilText(() => this.request('blog.example.org/admin/login/'), /Django administration/);
+  }
+
+  /** Trusts only pebble's root. */
+  async request(url: string, { method = 'GET', machine = 1 } = {}): Promise<string> {
+    const { address } = await this.#lab.machine(machine);
+    return this.laptop.sh(
+      `curl -fsS -m 20 -X ${method} --cacert ca.pem --connect-to ::${address}: https://${url}`,
+    );
+  }
+
+  sql(project: string, query: string): Promise<string> {
+    return this.laptop.sh(
+      `musterctl run ${project}-db -- /srv/${project}-postgres psql -Atc '${query}' 2>/dev/null`,
+    );
+  }
+
+  /** Waits for the backup that nobody has asked for, and returns its files in the bucket. */
+  async firstBackup(project: string): Promise<string> {
+    const isGood = new RegExp(`Data of ${project}-db.service: last good backup`);
+    await untilText(() => this.laptop.sh('musterctl status'), isGood, 300_000);
+    return sh(
+      `ls cluster/project-${project}/${project}-db.service/snapshots`,
+      this.#storage?.directory,
+    );
+  }
+
+  /** The texts of the delivered alerts. */
+  get alerts(): string[] {
+    return this.#alerts.map((line): string => JSON.parse(line).text);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#storage?.close(), this.#outside.close()]);
+    await this.#lab.down();
+    this.laptop.remove();
+  }
+}
