@@ -1,9 +1,7 @@
 import type { ClusterProblemsBody } from '@muster/protocol';
-import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
 
-const keys = createKeyBuilder('/muster');
 let made: MadeUpCluster;
 
 beforeEach(async () => {
@@ -46,7 +44,7 @@ test('the internal CA is reported until each host has its own certificate', asyn
 test('a sticky unit needs both the option and a storage', async () => {
   const addSticky = (unit: string, lines: string): void => {
     made.addUnit(unit, 0, { fleet: `Sticky=yes\n${lines}` });
-    made.api.cluster.store.put(keys.home(unit), JSON.stringify({ machine: idOf(0) }));
+    made.api.cluster.store.put(`/muster/home/${unit}`, JSON.stringify({ machine: idOf(0) }));
   };
   addSticky('db.service', 'Backup=daily');
   addSticky('files.service', 'MachineOf=db.service');
