@@ -429,6 +429,8 @@ export {
   triggeredUnit,
 } from './options/companions.ts';
 export type { CompanionUnit } from './options/companions.ts';
+export { generatedSecretsOf } from './options/generated-secrets.ts';
+export type { GeneratedSecret } from './options/generated-secrets.ts';
 export { lacksHealthCheck } from './options/health-check.ts';
 export type { HealthCheck } from './options/health-check.ts';
 export { matchesMachineOf, parseMachineOf } from './options/machine-of.ts';

@@ -27,6 +27,7 @@ export {
 export { inspectUnitDirectories, readUnitDirectories } from './directory/read-directory.ts';
 export type { DirectoryUnit } from './directory/read-directory.ts';
 export { subdirectoryHint } from './directory/subdirectory-hint.ts';
+export { quoteWord } from './compose/unit-builder.ts';
 export { describeFsError } from './disk/file-problem.ts';
 export { readFileWithLimit } from './disk/read-file.ts';
 export type { Environment, EnvironmentOptions } from './environments/environment.ts';

@@ -194,9 +194,7 @@ export async function setCredentialAsDeployer(
 ): Promise<CredentialWrittenBody> {
   const { name } = write;
   const view = await registry.cluster();
-  const before = view.snapshot();
-  assertCredentialUsedOnlyByProject(before, project, name);
-  if (!before.credentials.has(name) && isFull(before, project, name)) throw tooMany(project);
+  assertDeployerMayWrite(view.snapshot(), project, name);
   const written = await setCredential(registry, write, budget);
   if (written.result !== 'created') return written;
   if (!isFull(await view.atLeast(written.revision, viewCatchUpTimeoutMs), project, name))
@@ -208,6 +206,16 @@ export async function setCredentialAsDeployer(
       break;
   }
   throw tooMany(project);
+}
+
+/** Refuses a credential that other projects use, or that would exceed the project's number. */
+export function assertDeployerMayWrite(
+  snapshot: ClusterSnapshot,
+  project: string,
+  name: string,
+): void {
+  assertCredentialUsedOnlyByProject(snapshot, project, name);
+  if (!snapshot.credentials.has(name) && isFull(snapshot, project, name)) throw tooMany(project);
 }
 
 /**

@@ -53,6 +53,7 @@ import {
   containerCheckOfRevision,
   reasonsToRefuseApply,
 } from './refusals.ts';
+import { storeGeneratedSecrets } from './store-secrets.ts';
 import { describeUnitChanges, hashPlanActions } from './unit-changes.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
 
@@ -201,6 +202,7 @@ export async function applyProject(
     const expired = expiredComposeSecrets(draft, change?.expired ?? []);
     const unitCount = next.isNeeded ? next.units.size : 0;
     budget?.spend('etcd', budgetBytesForUnits(unitCount, files.values()));
+    if (!(await storeGeneratedSecrets(writer, draft))) return null;
     await protectBundlesFromGc(units, unitFilesOfRevision(draft.wanted.units, files));
     // Skip files with bundles, which `protectBundlesFromGc` has stored. Written late, they could
     // name lost bundles.

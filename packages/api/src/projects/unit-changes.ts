@@ -93,7 +93,9 @@ function written(
   const { name, current, hash, desiredState } = due;
   const text = wanted.files.get(hash) ?? '';
   const { isGlobal, warnings } = reader.check(name, text);
-  const willBeSet = draft.request.undo === undefined ? isComposeSecret : undefined;
+  const willBeSet = (secret: string): boolean =>
+    (draft.request.undo === undefined && isComposeSecret(secret)) ||
+    (wanted.secrets ?? []).some((each) => each.name === secret);
   const unset =
     desiredState === 'inactive' ? [] : unitCredentialWarnings(snapshot, name, text, willBeSet);
   const isAdopted = next.adopted.has(name);

@@ -19,6 +19,8 @@ import { assertNoUnitRefusals, HttpError, unitRefusal } from '../http/http-error
 import type { UnitRefusal } from '../http/http-error.ts';
 import { addSandboxOptions } from '../limits/confine-units.ts';
 import type { CachingUnitFileParser } from '../units/check-requests.ts';
+import { planGeneratedSecrets, withFixedPort } from './plan-secrets.ts';
+import type { PlannedSecret } from './plan-secrets.ts';
 
 /** The units that a request wants a project to have, and where they come from. */
 export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 'restores'> {
@@ -26,6 +28,8 @@ export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 
   /** The normalised file of each unit, by hash. */
   readonly files: ReadonlyMap<string, string>;
   readonly commit?: string;
+  /** The secrets of `GenerateSecret=`, including those that are set. */
+  readonly secrets?: readonly PlannedSecret[];
 }
 
 type RequestedUnit = NonNullable<ProjectApplyRequest['units']>[number];
@@ -56,7 +60,10 @@ export function wantedProjectContent(
     const jobs = unitsWithBackup(own)
       .filter((name) => own.units.get(name)?.desiredState !== 'inactive')
       .flatMap((name) => generateBackupUnits(own, name, place));
-    const read = jobs.length === 0 ? own : readUnits(snapshot, [...units, ...jobs], reading);
+    const secrets = planGeneratedSecrets(snapshot, own, reading.limits);
+    const all = [...units.map((unit) => withPortOfSecret(unit, secrets)), ...jobs];
+    const isSame = all.every((unit, index) => unit === units[index]);
+    const read = { ...(isSame ? own : readUnits(snapshot, all, reading)), secrets };
     if (commit === undefined) return read;
     const subject = commit.subject.slice(0, maxSubjectLength).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
     return { ...read, commit: commit.id, subject };
@@ -64,7 +71,8 @@ export function wantedProjectContent(
   if (atomic === true) throw new InvalidInputError('body can have atomic only with units');
   if (project.revision === 0) throw noSuchProjectError(snapshot, project.name);
   if (undo === undefined) return { units: new Map(), files: new Map() };
-  const earlier = restored(snapshot, earlierRevision(snapshot, project, undo));
+  const content = restored(snapshot, earlierRevision(snapshot, project, undo));
+  const earlier = { ...content, secrets: planGeneratedSecrets(snapshot, content, reading.limits) };
   const pinned = filesThatLosePins(snapshot, earlier);
   if (reading.limits === null && pinned.size === 0) return earlier;
   // Check the old files again, because the limits, and so the sandbox, may have changed since.
@@ -74,6 +82,12 @@ export function wantedProjectContent(
     file: pinned.get(unit.hash) ?? earlier.files.get(unit.hash) ?? '',
   }));
   return { ...earlier, ...readUnits(snapshot, again, reading) };
+}
+
+function withPortOfSecret(unit: RequestedUnit, secrets: readonly PlannedSecret[]): RequestedUnit {
+  const port = secrets.find((each) => each.unit === unit.name && each.port !== undefined)?.port;
+  if (port === undefined || unit.file === undefined) return unit;
+  return { ...unit, file: withFixedPort(unit.file, port) };
 }
 
 /**

@@ -302,6 +302,12 @@ const routePasswords: Rule = (value, { project, prefix, expand }) => {
   ];
 };
 
+const generatedSecret: Rule = (value, { project, prefix }) => {
+  if (isProjectOwnedName(project, splitAtSpacesAndTabs(value)[0] ?? '')) return null;
+  const remedy = `write GenerateSecret=${prefix}NAME`;
+  return ['confined-credential', `is not a credential of ${project}: ${remedy}`];
+};
+
 /** Destinations must be in the sandbox's private /srv, or systemd would create them on the host. */
 function destinationFault(
   written: string,
@@ -411,6 +417,7 @@ const table: Readonly<Record<string, readonly (readonly [names: string, rule: Ru
     ['RouteAlert', any],
     ['Files', files],
     ['Assets', any],
+    ['GenerateSecret', generatedSecret],
   ],
   'X-Files': [['Tree', bundle]],
 };

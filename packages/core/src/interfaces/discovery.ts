@@ -38,6 +38,10 @@ export interface CredentialWrite {
   readonly former?: Uint8Array | 'same' | undefined;
   readonly isOnTrial?: boolean;
   readonly rollback?: string;
+  /** Replaces the port of `previous`, which is kept otherwise. */
+  readonly port?: number | undefined;
+  /** Makes the write a claim, which fails if `UnitRegistry.lastClaim` is another one by now. */
+  readonly lastClaim?: Revision;
   /** The record that is expected in etcd, or null if the credential must not exist yet. */
   readonly previous: Credential | null;
 }

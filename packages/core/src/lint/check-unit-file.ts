@@ -1,5 +1,6 @@
 import { checkBackupOptions } from '../options/backup.ts';
 import { diskMaxProblems } from '../options/disk-max.ts';
+import { generatedSecretProblems } from '../options/generated-secrets.ts';
 import { missingDnsNameWarnings } from '../options/network-name.ts';
 import { fleetSection, isMisspeltFleetSection } from '../options/option-values.ts';
 import { parseRequirements } from '../options/requirements.ts';
@@ -53,6 +54,7 @@ export function checkUnitFile(file: UnitFile, name: string): UnitFileCheck {
       ...files.problems,
       ...backup.problems,
       ...diskMaxProblems(file, name),
+      ...generatedSecretProblems(file, name, requirements.resources),
     ],
     warnings: [
       ...warnings,

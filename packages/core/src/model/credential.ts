@@ -19,6 +19,8 @@ export interface Credential {
   readonly predatesImports?: true;
   /** Only for `route-tls.NAME` and `route-acme.HOST`, whose values are a key with its chain. */
   readonly certificate?: RouteCertificate | undefined;
+  /** The `{port}` of `GenerateSecret=`. It stays allocated until the credential is removed. */
+  readonly port?: number;
   /** The storage slot with the previous value. Absent if there is none, or it was discarded. */
   readonly formerSlot?: 'a' | 'b';
   /** No copy has passed its health check with this value yet. A failure causes a rollback. */

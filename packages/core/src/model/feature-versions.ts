@@ -42,6 +42,7 @@ const firstVersions = {
   routeAlert: 21,
   setupPackages: 21,
   checklist: 22,
+  generatedSecrets: 22,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

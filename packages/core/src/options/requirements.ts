@@ -229,6 +229,7 @@ const fleetOptions = [
   'Once',
   'Files',
   'Assets',
+  'GenerateSecret',
   ...rescheduleOptionNames,
   'OnPartition',
   ...availabilityOptionNames,

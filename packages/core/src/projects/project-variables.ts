@@ -11,6 +11,7 @@ export function variablesSecretOf(project: string): string {
  */
 export const templateVariables: readonly string[] = [
   'DJANGO_PACKAGE',
+  'DJANGO_OWN_SETTINGS',
   'DJANGO_SETTINGS_MODULE',
   'HOME',
   'HOSTNAME',

@@ -40,6 +40,7 @@ const optionVersions: readonly OptionVersion[] = [
   { feature: 'routeAlert', options: ['RouteAlert'] },
   { feature: 'unitData', options: ['Backup', 'DiskMax'] },
   { feature: 'backupExclude', options: ['BackupExclude'] },
+  { feature: 'generatedSecrets', options: ['GenerateSecret'] },
   { feature: 'checks', describe: ({ checksOption: option }) => option && `has ${option}=` },
 ];
 

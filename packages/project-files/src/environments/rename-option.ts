@@ -134,6 +134,7 @@ const rules: readonly (readonly [RegExp, Rule])[] = [
   [/^\w+ LoadCredential(?:Encrypted)?$/, loadedCredential],
   [/^Container Secret$/, eachWord(containerSecret)],
   [/^X-Fleet RouteAuth$/, eachWord((name, { claim }) => claim('credential', name))],
+  [/^X-Fleet GenerateSecret$/, claims('credential', /^()([\w.@-]+)/g)],
   [/^X-Fleet Route$/, claims('host', /^("?\s*(?:\w+:\/\/)?)([^\s"/]+)/g)],
   [/^X-Fleet RouteRedirectFrom$/, eachWord(claims('host', /^((?:\w+:\/\/)?)([^/]+)/g))],
   [

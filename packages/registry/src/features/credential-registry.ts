@@ -89,6 +89,10 @@ export class EtcdCredentialRegistry implements CredentialRegistry {
       put(keys.credentialValue(name), base64(value)),
       ...slots.flatMap((each) => (each === slot ? [] : remove(this.#formerKey(name, each)))),
     ];
+    if (write.lastClaim !== undefined) {
+      expect.set(keys.lastClaim, write.lastClaim);
+      ops.push(put(keys.lastClaim, JSON.stringify({ nonce })));
+    }
     const result = await this.#options.write({ expect, ops, nonce }, write.restartsUnits);
     if (result.type === 'conflict') return null;
     return this.#parse(name, { value: record, modRevision: result.revision });

@@ -1,0 +1,89 @@
+import { randomBytes } from 'node:crypto';
+import { unitDnsNames } from '@muster/core';
+import type { ClusterSnapshot, Origin, UnitRegistry } from '@muster/core';
+import { assertDeployerMayWrite } from '../credentials/write-credential.ts';
+import type { ProjectByteBudget } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import type { RevisionDraft } from './draft.ts';
+import type { PlannedSecret } from './plan-secrets.ts';
+
+interface Writer {
+  readonly units: UnitRegistry;
+  readonly origin: Origin;
+  /** It is set only for a deployer. */
+  readonly budget?: ProjectByteBudget | undefined;
+}
+
+/** An attempt is repeated only after another write has succeeded. */
+const maxAttempts = 50;
+
+/**
+ * Creates the secrets of `GenerateSecret=` that are not set, and never changes a value. They are
+ * stored before the revision, so the repetition of an interrupted apply finds them.
+ * @returns false if another project has taken one of the ports, so that a new draft is needed
+ */
+export async function storeGeneratedSecrets(
+  writer: Writer,
+  draft: RevisionDraft,
+): Promise<boolean> {
+  for (const secret of draft.wanted.secrets ?? []) {
+    const isStored = await retryOnConflict(() => storeSecret(writer, draft, secret), maxAttempts);
+    if (isStored !== true) return false;
+  }
+  return true;
+}
+
+/** Returns false if the port is taken, and null after a conflict. */
+async function storeSecret(
+  { units, origin, budget }: Writer,
+  draft: RevisionDraft,
+  secret: PlannedSecret,
+): Promise<boolean | null> {
+  const { name, port } = secret;
+  const stored = await units.credentials.read(name);
+  if (stored !== null && (port === undefined || port === stored.credential.port)) return true;
+  const [view, lastClaim] = await Promise.all([units.cluster(), units.lastClaim()]);
+  const snapshot = await view.atLeast(Math.max(1, lastClaim), viewCatchUpTimeoutMs);
+  if (secret.isNewPort && isPortTaken(snapshot, draft, secret)) return false;
+  if (budget !== undefined) assertDeployerMayWrite(snapshot, draft.project.name, name);
+  if (stored !== null) assertHasPort(stored.value, secret);
+  const value = stored?.value ?? generateValue(secret);
+  budget?.spend('etcd', value.toString('base64').length);
+  const written = await units.credentials.set({
+    name,
+    value,
+    origin,
+    port,
+    lastClaim,
+    restartsUnits: stored === null,
+    former: 'same',
+    previous: stored?.credential ?? null,
+  });
+  return written && true;
+}
+
+function isPortTaken(
+  { credentials }: ClusterSnapshot,
+  { wanted }: RevisionDraft,
+  { port }: PlannedSecret,
+): boolean {
+  const own = new Set(wanted.secrets?.map(({ name }) => name));
+  return [...credentials.values()].some((each) => each.port === port && !own.has(each.name));
+}
+
+/** The clients would lose a unit that gets another port than their secret has. */
+function assertHasPort(value: Buffer, { name, unit, port }: PlannedSecret): void {
+  if (new RegExp(`\\b${port}\\b`).test(value.toString())) return;
+  const remedy = `write the secret's port in Ports=, or change it with "musterctl credential set --no-restart ${name}"`;
+  const message = `${unit} gets the port ${port}, which the secret ${name} does not have: ${remedy}`;
+  throw new HttpError(409, 'refused', message);
+}
+
+function generateValue({ template, unit, port }: PlannedSecret): Buffer {
+  const text = template
+    .replaceAll('{random}', randomBytes(32).toString('hex'))
+    .replaceAll('{host}', unitDnsNames(unit)?.own ?? '')
+    .replaceAll('{port}', `${port}`);
+  return Buffer.from(text);
+}
