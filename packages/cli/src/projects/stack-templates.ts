@@ -6,6 +6,26 @@ declare const MUSTER_TEMPLATES: string | undefined;
 /** Each stack is a folder of packages/cli/templates. */
 export const stackNames = ['static', 'node', 'nextjs', 'django', 'php', 'binary', 'container'];
 
+/** Each database is a folder of packages/cli/templates/parts. */
+export const databaseNames = ['postgres', 'redis'] as const;
+export type DatabaseName = (typeof databaseNames)[number];
+const unitSuffixes: Record<DatabaseName, string> = { postgres: 'db', redis: 'redis' };
+
+/**
+ * A template has `{{name}}` for a value. The lines from `{{#name}}` to `{{/name}}` are kept only if
+ * the value is set, and those after `{{^name}}` only if it is not.
+ */
+export type TemplateValues = Readonly<Record<string, string | boolean | undefined>>;
+
+interface TemplateRequest {
+  readonly stack: string;
+  readonly project: string;
+  readonly host: string;
+  readonly databases: readonly DatabaseName[];
+  /** `migrate` adds the job with that command, and `sticky` makes the web server a single unit. */
+  readonly values: TemplateValues;
+}
+
 export interface StackTemplate {
   /** The files of the folder `units`, by their paths from the application's folder. */
   readonly units: ReadonlyMap<string, string>;
@@ -15,21 +35,63 @@ export interface StackTemplate {
   readonly notes: string;
 }
 
-/** Returns a stack's files, with the project and host in place of the example's. */
-export function fillStackTemplate(stack: string, project: string, host: string): StackTemplate {
+/** Returns the files of a stack, of its databases and of its migration. */
+export function fillStackTemplate(request: TemplateRequest): StackTemplate {
+  const values: TemplateValues = { ...request.values, ...connectionValues(request) };
+  const folders = [request.stack, ...request.databases.map((name) => `parts/${name}`)];
+  const files = folders.flatMap((folder) => fillFolder(folder, { ...request, values }));
+  if (values['migrate']) {
+    const [, web = ''] = files.find(([path]) => /-web@?\.service$/.test(path)) ?? [];
+    const ofWeb = {
+      environment: web.match(/^(?:Environment\w*|LoadCredential|CacheDirectory)=.*/gm)?.join('\n'),
+      files: web.match(/^Files=.*/m)?.[0],
+      django: request.stack === 'django',
+    };
+    files.push(...fillFolder('parts/migrate', { ...request, values: { ...values, ...ofWeb } }));
+  }
+  return {
+    units: new Map(files.filter(([path]) => path.startsWith('units/'))),
+    ignore: new Map(files).get('.musterignore'),
+    notes: files.flatMap(([path, text]) => (path === 'NOTES.txt' ? text : [])).join(''),
+  };
+}
+
+/** Returns the values that connect the application with its variables, databases and migration. */
+function connectionValues({ project, databases, values }: TemplateRequest): TemplateValues {
+  const stems = databases.map((name) => `${project}-${unitSuffixes[name]}`);
+  const servers = stems.map((stem) => `${stem}.service`);
+  return {
+    ...Object.fromEntries(databases.map((name) => [name, true])),
+    servers: servers.join(' '),
+    after: [...servers, ...(values['migrate'] ? [`${project}-migrate.service`] : [])].join(' '),
+    // The later file wins, so no imported variable replaces the URL of a database.
+    variables: [
+      `# "musterctl env set ${project} NAME" and "musterctl env import ${project} .env" write this file.`,
+      `EnvironmentFile=-/run/credstore/${project}-env`,
+      ...stems.map((stem) => `EnvironmentFile=/run/credstore/${stem}-url`),
+    ].join('\n'),
+  };
+}
+
+function fillFolder(folder: string, request: TemplateRequest): [path: string, text: string][] {
   if (typeof MUSTER_TEMPLATES === 'undefined')
     throw new CommandFailedError('this musterctl was built without templates; use npm run build');
   const all: [path: string, text: string][] = JSON.parse(MUSTER_TEMPLATES);
-  const fill = (text: string): string =>
-    text.replace(/my-app(\.example\.com)?/g, (_, domain?: string) => (domain ? host : project));
-  const files = new Map(
-    all
-      .filter(([path]) => path.startsWith(`${stack}/`))
-      .map(([path, text]) => [fill(path.slice(stack.length + 1)), fill(text)]),
-  );
-  return {
-    units: new Map([...files].filter(([path]) => path.startsWith('units/'))),
-    ignore: files.get('.musterignore'),
-    notes: files.get('NOTES.txt') ?? '',
-  };
+  return all
+    .filter(([path]) => path.startsWith(`${folder}/`))
+    .map(([path, text]) => {
+      const name = fillText(path.slice(folder.length + 1), request);
+      return [request.values['sticky'] ? name.replace('@', '') : name, fillText(text, request)];
+    });
+}
+
+/** The values are inserted last, so that nothing in a user's command is replaced. */
+function fillText(text: string, { project, host, values }: TemplateRequest): string {
+  const section = /^\{\{([#^])(\w+)\}\}\n(.*?)^\{\{\/\2\}\}\n/gms;
+  return text
+    .replace(/my-app(\.example\.com)?/g, (_, domain?: string) => (domain ? host : project))
+    .replace(section, (_, sign: string, name: string, lines: string) =>
+      Boolean(values[name]) === (sign === '#') ? lines : '',
+    )
+    .replace(/\{\{(\w+)\}\}/g, (_, name: string) => String(values[name]));
 }

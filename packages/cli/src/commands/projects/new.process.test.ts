@@ -26,7 +26,7 @@ const built = {
 
 test('each folder of templates is a stack', () => {
   expect(readdirSync(path.join(__dirname, '../../../templates')).sort()).toEqual(
-    stackNames.toSorted(),
+    [...stackNames, 'parts'].sort(),
   );
 });
 
@@ -57,14 +57,61 @@ test.each(['static', 'node', 'django', 'php', 'binary'])('%s can be confined', a
   expect(await lint('--confined units')).toMatchObject(passed);
 });
 
+const django = {
+  'manage.py': `os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'config.settings.local')`,
+  'config/wsgi.py': 'os.environ["DJANGO_SETTINGS_MODULE"] = "config.settings.live"',
+  'config/settings/live.py': '',
+};
+
+test.each(['node', 'nextjs', 'django', 'php', 'binary'])(
+  '%s with both databases passes lint as staging',
+  async (stack) => {
+    const files = Object.values(built).flat();
+    writeFiles(cli().dir, { ...django, ...Object.fromEntries(files.map((name) => [name, 'a'])) });
+    await run(`new ${stack} --project shop --with redis --with postgres --migrate ./migrate`);
+    const migration = read('units/shop-migrate.service');
+    expect(migration.match(/(?<=credstore\/).*/g)).toEqual([
+      'shop-env',
+      'shop-db-url',
+      'shop-redis-url',
+    ]);
+    expect(migration).not.toMatch(/undefined|\{\{/);
+    const passed = { status: 0, out: expect.stringMatching(/^\d unit files can be submitted\n$/) };
+    expect(await lint('--env staging units')).toMatchObject(passed);
+  },
+);
+
 test.each([
-  [{ 'package.json': '{}', 'server.js': '' }, true],
-  [{ 'package.json': '{ "main": "server.js" }', 'server.js': '' }, false],
-  [{ 'index.js': '' }, false],
-])('with %j, node asks for ExecStart=: %s', async (files, asks) => {
-  writeFiles(cli().dir, files);
+  [{}, 'other.js', 'node .', ['Set ExecStart= in units/shop-web@.service']],
+  [{}, 'server.js', 'node server.js', []],
+  [{ main: 'a.js', engines: { node: '>=22' } }, 'a.js', 'node .', ['but Debian 13 has 20']],
+  [{ scripts: { start: 'node --env-file=.env my-app.js' } }, 'index.js', 'node my-app.js', []],
+  [
+    { scripts: { start: 'npx tsx "50%"\n$PORT' }, devDependencies: { tsx: '4' } },
+    'index.js',
+    String.raw`sh -c "npx tsx \"50%%\"\n$$PORT"`,
+    ['has no npx', 'need tsx'],
+  ],
+])('with %j and %s, node runs %s', async (manifest, file, command, warnings) => {
+  writeFiles(cli().dir, { 'package.json': JSON.stringify(manifest), [file]: '' });
   const { out } = await run('new node --project shop');
-  expect(out.includes('Set ExecStart= in units/shop-web@.service')).toBe(asks);
+  expect(read('units/shop-web@.service')).toContain(`\nExecStart=${command}\n`);
+  expect(out.match(/Warning: .*/g) ?? []).toEqual(
+    warnings.map((each) => expect.stringContaining(each)),
+  );
+});
+
+test.each([
+  ['', 'shop-web@', 'Strategy=blue-green'],
+  ['MEDIA_ROOT = "media"', 'shop-web', 'Sticky=yes'],
+])('with PostgreSQL and the setting "%s", django writes %s', async (setting, unit, line) => {
+  writeFiles(cli().dir, { ...django, 'config/settings/base.py': setting });
+  await run('new django --project shop --with postgres');
+  const text = read(`units/${unit}.service`);
+  expect(text).toContain('DJANGO_PACKAGE=config DJANGO_OWN_SETTINGS=config.settings.live\n');
+  expect(text).toContain(`\n${line}\n`);
+  expect(text).not.toContain('manage.py migrate');
+  expect(read('units/shop-migrate.service')).toContain('manage.py migrate');
 });
 
 test('nothing is overwritten', async () => {
@@ -83,6 +130,9 @@ test.each([
   ['new rails', 'static, node, nextjs'],
   ['new node --project shop --host https://a.test', 'needs a DNS name'],
   ['new node --project shop-', 'cannot name the project'],
+  ['new node --project shop --with postgres,mysql', 'postgres, redis'],
+  ['new node --project shop --migrate=', 'needs a command'],
+  ['new container --project shop --with postgres', 'use a Compose file'],
   // The folder of the test is named muster-cli-….
   ['new node', 'names that begin with muster-cli-'],
 ])('"%s" is refused, and writes nothing', async (line, phrase) => {

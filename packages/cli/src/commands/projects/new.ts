@@ -1,20 +1,22 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { basename, dirname } from 'node:path';
 import { describeFsError } from '@muster/project-files';
-import { Argument } from 'commander';
+import { Argument, InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { manualPage, reservedNameProblem, succeeds } from '@muster/core';
+import { manualPage, reservedNameProblem } from '@muster/core';
 import { routeHostProblem } from '@muster/core/routes';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { fillStackTemplate, stackNames } from '../../projects/stack-templates.ts';
-import type { StackTemplate } from '../../projects/stack-templates.ts';
+import { readApplication } from '../../projects/read-application.ts';
+import { databaseNames, fillStackTemplate, stackNames } from '../../projects/stack-templates.ts';
+import type { DatabaseName, StackTemplate } from '../../projects/stack-templates.ts';
 
 interface NewOptions {
   readonly project?: string;
   readonly host?: string;
+  readonly with?: readonly DatabaseName[];
+  readonly migrate?: string;
 }
 
 export function defineNewVerb(verb: Command, { terminal }: CommandContext): void {
@@ -23,15 +25,25 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
     .addArgument(new Argument('<stack>', 'the kind of application').choices(stackNames))
     .option('--project <name>', "the project (default: this folder's name)", parseProjectName)
     .option('--host <name>', 'the host name of its route (default: PROJECT.localhost)')
+    .addOption(
+      new Option('--with <database>', 'add a database server; can be repeated')
+        .choices(databaseNames)
+        .argParser(addDatabases),
+    )
+    .option(
+      '--migrate <command>',
+      'run this shell command once before each new version',
+      parseCommand,
+    )
     .action((stack: string, options: NewOptions) => {
       const { project, host } = chooseNames(options);
-      const template = fillStackTemplate(stack, project, host);
+      const { with: databases = [], migrate } = options;
+      if (databases.length > 0 || migrate !== undefined) assertTakesDatabase(stack, project);
+      const hasPostgres = databases.includes('postgres');
+      const { values, warnings } = readApplication(stack, { project, hasPostgres, migrate });
+      const template = fillStackTemplate({ stack, project, host, databases, values });
       const { written, steps } = writeTemplate(template);
-      if (stack === 'node' && !hasNodeEntryPoint()) {
-        steps.push(
-          `"node ." finds neither "main" of package.json nor index.js here. Set ExecStart= in units/${project}-web@.service.`,
-        );
-      }
+      steps.push(...new Set(warnings.map((warning) => `Warning: ${warning}`)));
       terminal.print(
         [
           `Wrote the project ${project} for https://${host}/:`,
@@ -46,7 +58,7 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
 }
 
 /** @throws {UsageError} if the cluster would refuse the names */
-function chooseNames(options: NewOptions): Required<NewOptions> {
+function chooseNames(options: NewOptions): { project: string; host: string } {
   const folder = basename(process.cwd()).toLowerCase();
   const project = options.project ?? folder.match(/[a-z0-9]+/g)?.join('-') ?? '';
   if (!/^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/.test(project)) {
@@ -65,9 +77,35 @@ function chooseNames(options: NewOptions): Required<NewOptions> {
   return { project, host };
 }
 
-function hasNodeEntryPoint(): boolean {
-  const folder = `${process.cwd()}/`;
-  return succeeds(() => createRequire(folder).resolve(folder));
+function addDatabases(value: string, earlier: readonly DatabaseName[] = []): DatabaseName[] {
+  // The names of Debian's packages count too, because "setup --install" takes those.
+  const words = value
+    .split(',')
+    .map((word) => word.replace(/(?<=^postgres)ql$|(?<=^redis)-server$/, ''));
+  if (!words.every((word) => databaseNames.some((name) => name === word)))
+    throw new InvalidArgumentError(`Allowed choices are ${databaseNames.join(', ')}.`);
+  return databaseNames.filter((name) => words.includes(name) || earlier.includes(name));
+}
+
+function parseCommand(value: string): string {
+  if (/^\s*[^\s-]/.test(value)) return value.trim();
+  throw new InvalidArgumentError("It needs a command, such as 'node migrate.js'.");
+}
+
+/** The name of a database's unit is a DNS label, and a part of the path of its socket. */
+const maxProjectWithDatabase = 50;
+
+function assertTakesDatabase(stack: string, project: string): void {
+  if (stack === 'static')
+    throw new UsageError('a static site runs no program, so it takes neither --with nor --migrate');
+  if (stack === 'container')
+    throw new UsageError(
+      `--with and --migrate are not for containers: use a Compose file, see ${manualPage('docs/guides/compose.md')}`,
+    );
+  if (project.length > maxProjectWithDatabase)
+    throw new UsageError(
+      `with a database, --project takes up to ${maxProjectWithDatabase} characters`,
+    );
 }
 
 /** Writes all files or none, and replaces none. Returns their paths, and what is left to do. */
@@ -78,7 +116,7 @@ function writeTemplate({ units, ignore }: StackTemplate): { written: string[]; s
     isOwn = true;
     for (const [path, text] of units) {
       mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, text);
+      writeFileSync(path, text, { mode: text.startsWith('#!') ? 0o777 : 0o666 });
     }
     const written = [...units.keys()];
     if (ignore === undefined) return { written, steps: [] };

@@ -1,3 +1,3 @@
 project: my-app
 units:
-  my-app-web@: 1 # the number of instances
+  my-app-web@: 2 # the number of instances

@@ -1,0 +1,1 @@
+../../../../../../../units/shop/db/postgres.sh
