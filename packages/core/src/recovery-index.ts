@@ -1,5 +1,7 @@
 /* `@muster/core/recovery` has everything about the health of servers, and about restores. */
 
+export { unitsInBackup } from './acceptance/backup-contents.ts';
+export type { BackupContents } from './acceptance/backup-contents.ts';
 export { undosPendingInHold, revisionRequestedAt } from './acceptance/pending-undos.ts';
 export {
   restoreAcceptanceOutcomes,

@@ -261,7 +261,7 @@ describe('a sticky unit', () => {
     const { units } = cli.cluster;
     expect(await cli.musterctl('machine', 'forget', 'host-12')).toMatchObject({
       status: 2,
-      out: has('begin empty elsewhere: db.service'),
+      out: has('data of destroyed units: db.service'),
     });
     await forgetMachine({ units, clock, origin: { by: 'leave' }, signal: AbortSignal.abort() }, m1);
     expect(pin()).toContain(m1);

@@ -93,6 +93,8 @@ export function resumingWorkNotes(body: RestoreStatusBody): string[] {
   const notes: string[] = [];
   if (isRestoreOnHold(body) && body.copies.some(startsAfterAcceptance))
     notes.push('To keep a unit from starting, stop it first: musterctl stop UNIT');
+  if (body.copies.some(({ outcome }) => outcome === 'waits'))
+    notes.push('A waiting unit with Backup= gets its data afterwards: musterctl data restore UNIT');
   if (cordoned.length > 0)
     notes.push(`As in the backup, ${machineList(body, cordoned)} will get no new units.`);
   if (rollouts.length > 0) {

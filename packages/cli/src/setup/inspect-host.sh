@@ -179,6 +179,8 @@ case $step in
   source-addresses) source_addresses "$@" ;;
   announce-id) announce_id "$@" ;;
   reach) reach "$@" ;;
+  backup-contents) print_backup_contents ;;
+  data-snapshots) print_data_snapshots "$@" ;;
   musterctl) musterctl "$@" -o json ;;
   *)
     echo "unknown step: $step" >&2

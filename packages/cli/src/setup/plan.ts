@@ -7,6 +7,8 @@ export interface SetupWishes {
   readonly install: readonly string[];
   readonly role?: Role | undefined;
   readonly name?: string | undefined;
+  /** The file of `--restore`. */
+  readonly restore?: string | undefined;
   /** The processors for which there is a package. */
   readonly architectures: readonly string[];
   /** Maps the name of each login on this computer to the fingerprint of its cluster. */
@@ -110,14 +112,17 @@ function hostProblems(host: HostFacts, { architectures }: SetupWishes): string[]
 }
 
 /** A host that looks new may have been reinstalled, or be meant for a cluster that exists. */
-function foundingProblems(hosts: readonly HostFacts[], { name, logins }: SetupWishes): string[] {
+function foundingProblems(
+  hosts: readonly HostFacts[],
+  { name, logins, restore }: SetupWishes,
+): string[] {
   const joining = hosts.filter(({ pending }) => pending !== null && pending.step !== 'init');
   if (joining.length > 0)
     return [`${names(joining)} has begun to join a cluster: name a server of that cluster too`];
   const known = [...logins.keys()].filter((each) => each === (name ?? each));
-  if (known.length === 0) return [];
+  if (known.length === 0 || restore !== undefined) return [];
   return [
-    `none of these hosts is in a cluster, but you are logged in to ${known.join(', ')}: to add them, name one of its servers too; for another cluster, give a new --name; if that cluster is gone, remove its folder in ~/.config/muster/clusters`,
+    `none of these hosts is in a cluster, but you are logged in to ${known.join(', ')}: to add them, name one of its servers too; for another cluster, give a new --name; if that cluster is gone, bring it back with --restore, or remove its folder in ~/.config/muster/clusters`,
   ];
 }
 

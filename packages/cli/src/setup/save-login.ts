@@ -21,6 +21,8 @@ interface LoginSetup extends Pick<Network, 'hosts' | 'first'> {
   readonly options: LoginOptions;
   readonly source: InstallationFiles;
   readonly logins: SetupWishes['logins'];
+  /** After a restore, the servers that an existing login knows are gone. */
+  readonly dropsOtherServers?: boolean;
 }
 
 /** A login that this computer has for the cluster keeps its name and role. */
@@ -31,6 +33,7 @@ export async function saveLogin({
   hosts,
   first,
   logins,
+  dropsOtherServers = false,
 }: LoginSetup): Promise<void> {
   const members = await Promise.all(
     hosts
@@ -64,7 +67,7 @@ export async function saveLogin({
       needsTunnels: before.tunnels.length > 0 && ways.needsTunnels,
     };
     try {
-      return await readdressLogin(context, all, { ...options, name });
+      return await readdressLogin(context, dropsOtherServers ? ways : all, { ...options, name });
     } catch (error) {
       // The certificate has expired or was revoked, so a new one replaces it.
       if (!(error instanceof CommandFailedError || error instanceof ApiError)) throw error;

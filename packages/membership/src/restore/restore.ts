@@ -27,6 +27,7 @@ import {
 } from './describe.ts';
 import { newKeysWarning } from './new-keys.ts';
 import { withOwnDatabaseCopy } from './own-data.ts';
+import { readBackupContents } from './read-contents.ts';
 import { reportNewKeys } from './report-new-keys.ts';
 import { stageNewServer } from './stage-server.ts';
 import type { RestoreWorkspace } from './private-etcd.ts';
@@ -115,13 +116,14 @@ async function fromBackup(
   }
   step('opening the data');
   const now = clock.now();
-  const { saved, close } = await stageSnapshot(place, { snapshot, prefix, server, above: 0, now });
-  await close();
+  const staged = await stageSnapshot(place, { snapshot, prefix, server, above: 0, now });
+  const { saved } = staged;
+  const contents = await readBackupContents(staged, unpacked, request, now).finally(staged.close);
   const bundles = unpacked.bundles.map(({ digest }) => digest);
   say(backupHeadline(saved, unpacked, now));
   for (const line of describeBackupContents(saved, unpacked)) say(line);
   for (const line of missingBundlesWarning(saved, bundles)) say(line);
-  say('The backup is whole. Nothing was changed.');
+  say('The backup is whole. Nothing was changed.', { contents });
 }
 
 /** Recovers from local data. It surveys first, because stopping etcd may break a quorum. */

@@ -78,7 +78,7 @@ export async function leave(setup: Setup, request: LeaveRequest): Promise<void> 
     await removeStateFiles(setup, 'etcd');
   else await etcd.setAside();
   await removeOtherClusterState(setup, null);
-  await removeStateFiles(setup, 'setup-step', 'setup-upgrade');
+  await removeStateFiles(setup, 'setup-step', 'setup-upgrade', 'setup-restore');
   await rm(aptSettingsPath, { force: true });
   await removeStateFiles(setup, pendingCaFileName, 'restore/work', 'tls', 'membership.json');
   say(`${facts.hostname} has left the cluster. musterd is stopped.`);

@@ -37,7 +37,15 @@ async function forget(
   const backups = (await client.dataBackups()).filter(({ unit }) => pinned.includes(unit));
   for (const { unit } of backups)
     printMessage(`${unit} has its data there, and will wait for: musterctl data restore ${unit}`);
-  const sticky = pinned.filter((unit) => !backups.some(({ units }) => units.includes(unit)));
+  const existing = new Set((await client.units()).map(({ name }) => name));
+  const destroyed = pinned.filter((unit) => !existing.has(unit));
+  if (destroyed.length > 0)
+    printMessage(
+      `It may also have data of destroyed units: ${foldInstanceNames(destroyed).join(', ')}`,
+    );
+  const sticky = pinned.filter(
+    (unit) => existing.has(unit) && !backups.some(({ units }) => units.includes(unit)),
+  );
   if (sticky.length > 0) {
     const line = `These units have their data there, and will begin empty elsewhere: ${foldInstanceNames(sticky).join(', ')}`;
     printMessage(line);

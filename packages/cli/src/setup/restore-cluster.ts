@@ -1,0 +1,247 @@
+import { escapeControls, messageOf } from '@muster/core';
+import type { BackupContents } from '@muster/core/recovery';
+import { parseSnapshots } from '@muster/data';
+import type { DataSnapshot } from '@muster/data';
+import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import type { ResticEnv } from '../backups/read-restic-env.ts';
+import type { CommandContext } from '../connection/context.ts';
+import { selectCluster, selectedCluster } from '../connection/logins.ts';
+import { confirm } from '../output/confirm.ts';
+import { askServer, joinOn, rememberPackages } from './host-steps.ts';
+import type { InstallationFiles } from './installation-files.ts';
+import { refuse } from './plan.ts';
+import type { ClusterFacts } from './plan.ts';
+import { probeHost } from './probe.ts';
+import { remainingRestoreWork, restorePlanLines, restoreWarnings } from './restore-plan.ts';
+import type { LatestSnapshots } from './restore-plan.ts';
+import { saveDestinations, saveLogin } from './save-login.ts';
+import {
+  assertMembersPresent,
+  confirmPlanAndOpenNetwork,
+  installEverywhere,
+  prepareSetup,
+  warn,
+} from './set-up-hosts.ts';
+import type { Setup, SetupOptions } from './set-up-hosts.ts';
+import type { Host } from './ssh-host.ts';
+
+interface RestoreWishes {
+  readonly storage: ResticEnv;
+  /** Null unless the restore is a trial. */
+  readonly trialProjects: readonly string[] | null;
+}
+
+type Restoration = Setup & RestoreWishes;
+
+interface RestorePlan {
+  readonly contents: BackupContents;
+  readonly snapshots: LatestSnapshots;
+}
+
+/**
+ * Brings a cluster and its data back on new hosts. The first host keeps the backup's list of
+ * contents until the end, so a second run continues, and a run after the end restores nothing.
+ */
+export async function restoreCluster(
+  context: CommandContext,
+  connected: readonly Host[],
+  source: InstallationFiles,
+  { storage, trialProjects, ...options }: SetupOptions & RestoreWishes,
+): Promise<void> {
+  const install = [...new Set([...options.install, ...storage.packages])];
+  const prepared = await prepareSetup(context, connected, source, { ...options, install });
+  const setup = { ...prepared, storage, trialProjects };
+  const { hosts, first, step } = setup;
+  const begun = await findBegunRestore(setup);
+  if (begun === null && first.member !== null) return reportFinishedRestore(setup);
+  const { address } = await confirmPlanAndOpenNetwork(setup);
+  await installEverywhere(setup);
+  const plan = await (begun === null ? fetchAndConfirm(setup) : showPlan(setup, begun));
+  await installPackagesOf(plan.contents, setup);
+  if (first.step === 'init')
+    await first.host.change('restore', {
+      args: [address, ...trialArguments(trialProjects)],
+      onLine: step(first.host, `restoring the cluster at ${address}`),
+    });
+  // The hosts join before scheduling resumes, so that the units spread over all of them.
+  for (const { host, role } of hosts.filter((each) => each.step === 'join'))
+    await joinOn(host, { role, address, server: first.host }, step);
+  const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
+  assertMembersPresent(hosts, present);
+  const musterctl = await logInToRestored(setup, present);
+  await resumeCluster(setup, plan.contents);
+  for (const { host } of hosts) await host.change('end-restore');
+  warn(context, restoreWarnings(plan.contents, plan.snapshots));
+  context.terminal.print(
+    trialProjects === null
+      ? 'The cluster is restored. Point your DNS records to the new hosts, and check "musterctl status".'
+      : `The trial runs: see "${musterctl} status". Its hosts have production's secrets, so delete them afterwards.`,
+  );
+}
+
+function trialArguments(projects: readonly string[] | null): string[] {
+  if (projects === null) return [];
+  return ['--trial', ...projects.toSorted().map((name) => `--project=${name}`)];
+}
+
+async function readContents(host: Host): Promise<BackupContents | null> {
+  const json = await host.read('backup-contents');
+  return json === '' ? null : JSON.parse(json).contents;
+}
+
+/** Returns the contents of the backup that an earlier run has begun to restore, or null. */
+async function findBegunRestore(setup: Restoration): Promise<BackupContents | null> {
+  const { hosts, first, options, logins, trialProjects } = setup;
+  if (first.member === null && first.pending === null) {
+    if (trialProjects !== null && logins.has(options.name ?? ''))
+      refuse([`you have a login ${options.name} already: give the trial another --name`]);
+    return null;
+  }
+  const found = await Promise.all(hosts.map(({ host }) => readContents(host)));
+  const contents = found.find((each) => each !== null);
+  if (contents === undefined) return null;
+  const flags = trialArguments(contents.trialProjects).join(' ');
+  if (flags !== trialArguments(trialProjects).join(' '))
+    refuse([
+      `these hosts have begun a restore ${flags === '' ? 'without --trial' : `with ${flags}`}: repeat that, or run "musterctl leave --force" on each to start over`,
+    ]);
+  return contents;
+}
+
+async function reportFinishedRestore({
+  context,
+  hosts,
+  first,
+  trialProjects,
+}: Restoration): Promise<void> {
+  const { restore } = await askServer<RestoreStatusBody>(first.host, 'accept', '--dry-run');
+  const isTrial = restore?.isTrial === true;
+  const isSame = isTrial === (trialProjects !== null) && hosts.every(({ step }) => step === null);
+  if (restore?.hold !== 'over' || !isSame)
+    refuse([
+      `${first.shown} is in ${isTrial ? 'a trial' : 'a cluster'} already: --restore needs hosts that are in none, and setup without it adds hosts`,
+    ]);
+  context.terminal.print(
+    `The ${isTrial ? 'trial' : 'cluster'} is restored already. Nothing was changed.`,
+  );
+}
+
+async function fetchAndConfirm(setup: Restoration): Promise<RestorePlan> {
+  const { context, options, first, storage, trialProjects, step } = setup;
+  try {
+    await first.host.change('fetch-backup', {
+      args: trialArguments(trialProjects),
+      input: storage.text,
+      onLine: step(first.host, `reading the latest backup in ${storage.location}`),
+    });
+    const contents = await readContents(first.host);
+    if (!contents)
+      throw new CommandFailedError('the muster on these hosts is too old for --restore');
+    assertNewMachineIds(setup, contents);
+    const plan = await showPlan(setup, contents);
+    const question =
+      trialProjects === null
+        ? 'Units run twice if the old servers still work. Are they gone for good?'
+        : "Start the trial with production's secrets?";
+    await confirm(context.terminal, options, question);
+    return plan;
+  } catch (error) {
+    // The backup has the cluster's keys, so it must not stay on a host that does not restore it.
+    await first.host.change('end-restore').catch(() => {});
+    throw error;
+  }
+}
+
+/** The cluster would take a host with an old ID for the machine that still has the data. */
+function assertNewMachineIds({ hosts }: Setup, { machines }: BackupContents): void {
+  const problems = hosts.flatMap(({ shown, id }) => {
+    const old = machines.find((machine) => machine.id === id);
+    if (old === undefined) return [];
+    return `${shown} has the machine ID of the old ${escapeControls(old.hostname)}: run "systemd-id128 new >/etc/machine-id" there, and reboot`;
+  });
+  if (problems.length > 0) refuse(problems, 'nothing was restored');
+}
+
+async function showPlan(setup: Restoration, contents: BackupContents): Promise<RestorePlan> {
+  const { context, first, storage } = setup;
+  const snapshots = new Map<string, DataSnapshot>();
+  for (const { unit, project, lastSuccess } of contents.backedUp) {
+    context.terminal.progress(`reading the snapshots of ${unit}`);
+    // A project may have a repository of its own. The plan then says that it lacks the exact age.
+    const all = await first.host
+      .read('data-snapshots', { args: [project, unit], input: storage.text })
+      .then(parseSnapshots, () => null);
+    const latest = all?.findLast(({ cluster }) => cluster === contents.clusterId);
+    if (latest !== undefined && latest.at >= (lastSuccess ?? 0)) snapshots.set(unit, latest);
+  }
+  context.terminal.print(restorePlanLines(contents, snapshots, Date.now()).join('\n'));
+  warn(context, restoreWarnings(contents, snapshots));
+  return { contents, snapshots };
+}
+
+async function installPackagesOf({ packages }: BackupContents, setup: Setup): Promise<void> {
+  const hosts = await Promise.all(
+    setup.hosts.map(async (plan) => {
+      const { missing } = await probeHost(plan.host, { version: setup.source.version, packages });
+      return { ...plan, installsMuster: false, packages: missing };
+    }),
+  );
+  await installEverywhere({ ...setup, hosts });
+}
+
+/** Commands go on reaching production after a trial. @returns the command that reaches the hosts */
+async function logInToRestored(
+  setup: Restoration,
+  present: ClusterFacts['present'],
+): Promise<string> {
+  const { environment } = setup.context;
+  const before = selectedCluster(environment);
+  await saveLogin({ ...setup, dropsOtherServers: true });
+  saveDestinations(setup, present);
+  const login = selectedCluster(environment);
+  if (setup.trialProjects === null || before === null) return 'musterctl';
+  selectCluster(before, environment);
+  return `musterctl --cluster ${login}`;
+}
+
+/** Ends the scheduling pause, and restores the data. One unit's failure does not stop the others. */
+async function resumeCluster(setup: Restoration, contents: BackupContents): Promise<void> {
+  const { context, first, storage, newPackages, trialProjects, step } = setup;
+  const { host } = first;
+  const run = (text: string, args: readonly string[], input = '') =>
+    host.change('run-musterctl', { args, input, onLine: step(host, text) });
+  const failures: string[] = [];
+  const noteFailure = (error: unknown): void => void failures.push(messageOf(error));
+  // The storage's keys may have changed since the backup.
+  if (contents.hasStorage)
+    await run('checking the backup storage', ['backup-storage', 'set', '-'], storage.text);
+  await run('starting the units', ['accept', '--yes']);
+  const added = newPackages.filter((name) => !contents.packages.includes(name));
+  if (added.length > 0) await rememberPackages(host, added).catch(noteFailure);
+  const { restore } = await askServer<RestoreStatusBody>(host, 'accept', '--dry-run');
+  const work = remainingRestoreWork(contents, {
+    restoredAt: restore?.at ?? Infinity,
+    present: (await askServer<ClusterFacts['present']>(host, 'list-machines')).map(({ id }) => id),
+    units: await askServer<UnitBody[]>(host, 'list-unit-files'),
+    operations: await askServer<DataOperationBody[]>(host, 'data', 'status', '--operations'),
+  });
+  for (const unit of work.restore)
+    await run(`restoring the data of ${unit}`, ['data', 'restore', '--yes', unit]).catch(
+      noteFailure,
+    );
+  if (work.forget.length > 0)
+    await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
+      noteFailure,
+    );
+  if (failures.length > 0)
+    refuse(
+      failures,
+      'the cluster runs, but the restore is unfinished: correct this, and run the same command again',
+    );
+  if (contents.hasStorage && trialProjects === null)
+    await run('backing up the restored cluster', ['backup-storage', 'run']).catch(
+      (error: unknown) =>
+        warn(context, [`the restored cluster has no backup yet: ${messageOf(error)}`]),
+    );
+}

@@ -1,0 +1,76 @@
+# shellcheck shell=bash
+# The functions for `musterctl setup --restore`, which inspect-host.sh and change-host.sh call.
+# Needs sftp.sh.
+
+# This directory exists until the data of all units are restored. `leave` removes it.
+readonly restore_directory=/var/lib/muster/setup-restore
+readonly backup_file=$restore_directory/cluster.backup
+readonly contents_file=$restore_directory/contents.json
+
+# Standard input has the assignments of restic.env, which musterctl has checked and quoted.
+use_storage() {
+  local assignments
+  assignments=$(cat)
+  set -a
+  eval "$assignments"
+  set +a
+  use_sftp_key /var/cache/muster-data
+}
+
+# Without a limit, restic would try an unreachable storage for a quarter of an hour.
+read_storage() {
+  local limit=$1
+  shift
+  timeout "$limit" restic --no-lock --no-cache "$@"
+}
+
+# Takes the options of `musterctl restore`.
+fetch_backup() {
+  use_storage
+  if ! read_storage 45s cat config >/dev/null; then
+    echo 'cannot open the backup storage: check the file of --restore'
+    return 1
+  fi
+  install -d -m 0700 /var/lib/muster "$restore_directory"
+  umask 077
+  read_storage 3h dump --path /cluster.backup latest cluster.backup >"$backup_file"
+  musterctl restore --dry-run -o json "$backup_file" "$@" >"$contents_file.new"
+  sync "$backup_file" "$contents_file.new"
+  mv "$contents_file.new" "$contents_file"
+}
+
+print_backup_contents() {
+  if [[ -e $contents_file ]]; then
+    cat "$contents_file"
+  fi
+}
+
+print_data_snapshots() {
+  local project=$1 unit=$2 key
+  use_storage
+  key=$(read_storage 45s dump --path /projects.key latest projects.key)
+  RESTIC_PASSWORD=$(echo "$key $project" | sha256sum | cut -c -64)
+  RESTIC_REPOSITORY=${RESTIC_REPOSITORY%/}/project-$project/$unit
+  export RESTIC_PASSWORD RESTIC_REPOSITORY
+  read_storage 45s snapshots --json
+}
+
+# Takes the address, and other options of `musterctl restore`.
+restore_cluster() {
+  local address=$1
+  shift
+  note_pending "init $address restore"
+  if ! musterctl restore --yes --address "$address" "$backup_file" "$@"; then
+    # After a refusal, the host is as new as before.
+    if [[ ! -e /var/lib/muster/membership.json && ! -e /var/lib/muster/restore/ready.json ]]; then
+      rm "${pending_file:?}"
+      end_restore
+    fi
+    return 1
+  fi
+  rm "${pending_file:?}" "$backup_file"
+}
+
+end_restore() {
+  rm -rf "$restore_directory"
+}

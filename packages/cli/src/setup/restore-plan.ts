@@ -1,0 +1,96 @@
+import { escapeControls } from '@muster/core';
+import type { BackupContents } from '@muster/core/recovery';
+import type { DataSnapshot } from '@muster/data';
+import type { DataOperationBody, UnitBody } from '@muster/protocol';
+import { formatByteSize } from '../output/plain-text.ts';
+import { formatTable } from '../output/table.ts';
+import { ageText } from '../output/time-text.ts';
+
+/** Maps each unit to its latest snapshot in the cluster's storage, if one was found. */
+export type LatestSnapshots = ReadonlyMap<string, Pick<DataSnapshot, 'at' | 'bytes'>>;
+
+export function restorePlanLines(
+  contents: BackupContents,
+  snapshots: LatestSnapshots,
+  now: number,
+): string[] {
+  const { cluster, savedAt, machines, logins, packages, projects, trialProjects } = contents;
+  const rows = contents.backedUp.map(({ unit, lastSuccess }) => {
+    const found = snapshots.get(unit);
+    if (found !== undefined) return [unit, ageText(found.at, now), formatByteSize(found.bytes)];
+    return [unit, lastSuccess === null ? 'unknown' : `at most ${ageText(lastSuccess, now)}`, '-'];
+  });
+  return [
+    `Cluster ${cluster}, saved ${ageText(savedAt, now)} ago:`,
+    `  Machines: ${listOf(machines.map(({ hostname }) => hostname))}`,
+    `  Packages: ${listOf(packages)}`,
+    `  Projects: ${listOf(projects)}`,
+    trialProjects === null
+      ? `  Logins: ${listOf(logins)}`
+      : `  The trial starts: ${listOf(trialProjects)} (chosen with --project)`,
+  ]
+    .map(escapeControls)
+    .concat(rows.length === 0 ? [] : formatTable(['DATA OF', 'AGE', 'SIZE'], rows, false));
+}
+
+/** Lists the things that a restore on new machines does not bring back by itself. */
+export function restoreWarnings(contents: BackupContents, snapshots: LatestSnapshots): string[] {
+  const { backedUp, notBackedUp, tied, jobs, machines } = contents;
+  const hostname = (id: string): string => machines.find((each) => each.id === id)?.hostname ?? id;
+  return [
+    ...notBackedUp.map(
+      ({ unit, machine }) =>
+        `${unit} has no backup, and waits for its data on ${hostname(machine)}: "musterctl machine forget ${machine}" starts it empty`,
+    ),
+    ...tied.map(
+      ({ unit, option }) =>
+        `${unit} has ${option}, and waits unless a machine fits: change that line${option.startsWith('MachineID=') ? '' : ', or use "musterctl metadata set"'}`,
+    ),
+    ...jobs.flatMap((job) => {
+      const older = backedUp.find(
+        ({ unit, project, lastSuccess }) =>
+          project === job.project && (snapshots.get(unit)?.at ?? lastSuccess ?? Infinity) < job.at,
+      );
+      if (older === undefined) return [];
+      return `${job.unit} is newer than the data of ${older.unit}, and does not run again by itself: if it migrates them, run "musterctl restart ${job.unit}" after the restore`;
+    }),
+  ];
+}
+
+interface RestoredCluster {
+  readonly restoredAt: number;
+  readonly present: readonly string[];
+  readonly units: readonly Pick<UnitBody, 'name' | 'home'>[];
+  readonly operations: readonly Pick<DataOperationBody, 'unit' | 'kind' | 'phase' | 'at'>[];
+}
+
+/**
+ * Decides what is left to do after `accept`. A unit that has got a new machine since the backup
+ * may have new data, so it is restored again only if its restore is unfinished.
+ */
+export function remainingRestoreWork(
+  { backedUp, notBackedUp, machines, trialProjects }: BackupContents,
+  { restoredAt, present, units, operations }: RestoredCluster,
+): { readonly restore: string[]; readonly forget: string[] } {
+  const pins = new Map(units.map(({ name, home }) => [name, home]));
+  const waits = ({ unit, machine }: { unit: string; machine: string }): boolean =>
+    pins.get(unit) === machine && !present.includes(machine);
+  const unfinished = operations
+    .filter(
+      ({ kind, phase, at }) => kind === 'restore' && phase !== 'over' && (at ?? 0) > restoredAt,
+    )
+    .map(({ unit }) => unit);
+  // Forgetting such a machine would start its units without their data.
+  const awaited = notBackedUp.filter(waits).map(({ machine }) => machine);
+  const lost = machines.filter(({ id }) => !present.includes(id) && !awaited.includes(id));
+  return {
+    restore: backedUp
+      .filter((each) => waits(each) || unfinished.includes(each.unit))
+      .map(({ unit }) => unit),
+    forget: trialProjects === null ? lost.map(({ id }) => id) : [],
+  };
+}
+
+function listOf(names: readonly string[]): string {
+  return names.join(', ') || 'none';
+}

@@ -1,0 +1,33 @@
+import type { UnpackedBackup } from '@muster/cluster-backup';
+import { isMachineRole } from '@muster/core';
+import { unitsInBackup } from '@muster/core/recovery';
+import type { BackupContents, RestoreRequest } from '@muster/core/recovery';
+import type { RestoredEtcdData } from './stage-snapshot.ts';
+import { unitsOfTrial } from './stage-trial.ts';
+import { machinesInBackup } from './take-over.ts';
+
+/** Reads what `musterctl setup --restore` needs for its plan. */
+export async function readBackupContents(
+  { saved, data }: RestoredEtcdData,
+  { manifest }: UnpackedBackup,
+  { trial }: RestoreRequest,
+  now: number,
+): Promise<BackupContents> {
+  const records = await data.snapshot(saved.clusterId);
+  const wanted = trial === undefined ? records.units : unitsOfTrial(records, trial.projects);
+  const units = new Map([...records.units].filter(([name]) => wanted.has(name)));
+  return {
+    cluster: saved.authorities.cluster,
+    clusterId: saved.clusterId,
+    savedAt: manifest?.savedAt ?? null,
+    machines: machinesInBackup(saved, ''),
+    logins: saved.holders
+      .filter(({ role, revoked }) => !isMachineRole(role) && revoked === undefined)
+      .map(({ name }) => name),
+    packages: records.policy?.packages ?? [],
+    hasStorage: Boolean(records.backupStorage),
+    projects: [...records.projects.keys()].sort(),
+    trialProjects: trial?.projects ?? null,
+    ...unitsInBackup({ ...records, units }, now),
+  };
+}
