@@ -1,7 +1,15 @@
 import { mkdtemp, readFile, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { formatMachineEnvFile, writeMachineEnvFile } from './machine-env-file.ts';
+import { StoreUnavailableError } from '@muster/core';
+import type { AgentSnapshot } from '@muster/core';
+import { silentLog } from '../../registry/src/fake-registry.ts';
+import { facts } from '../../registry/src/testing/fixture.ts';
+import {
+  formatMachineEnvFile,
+  MachineEnvUpdater,
+  writeMachineEnvFile,
+} from './machine-env-file.ts';
 
 const machine = { id: '3d12', hostname: 'web-1', address: '10.0.0.5', metadata: {} };
 const base = 'MUSTER_MACHINE_ID="3d12"\nMUSTER_MACHINE_NAME="web-1"\n';
@@ -55,6 +63,28 @@ test('the file is written only if its content changes', async () => {
     expect((await stat(path)).ino).toBe(ino);
     await expect(writeMachineEnvFile(path, start)).resolves.toBe(true);
     await expect(readFile(join(directory, 'machine.env'), 'utf8')).resolves.toBe(start);
+  } finally {
+    await rm(directory, { recursive: true });
+  }
+});
+
+test('a trial stays one after a boot without etcd', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'muster-env-'));
+  const boot = async (snapshot: () => AgentSnapshot): Promise<string> => {
+    const parts = { registry: { snapshot }, machine: facts('m1'), log: silentLog() };
+    await rm(join(directory, 'machine.env'), { force: true });
+    await new MachineEnvUpdater({ runtime: directory, state: directory }, parts).update();
+    return readFile(join(directory, 'machine.env'), 'utf8');
+  };
+  const plain = { revision: 1, assignments: [], settings: null, unreadable: [] };
+  try {
+    const online = await boot(() => ({ ...plain, restore: { id: 'r1', at: 1, isTrial: true } }));
+    expect(online).toContain('MUSTER_RESTORE_ID="r1"\nMUSTER_TRIAL="yes"\n');
+    const offline = await boot(() => {
+      throw new StoreUnavailableError('etcd is down');
+    });
+    expect(offline).toBe(online);
+    expect(await boot(() => plain)).not.toMatch(/RESTORE|TRIAL/);
   } finally {
     await rm(directory, { recursive: true });
   }

@@ -1,0 +1,54 @@
+import type { BackupContents } from '@muster/core/recovery';
+import { remainingRestoreWork, restorePlanLines, restoreWarnings } from './restore-plan.ts';
+
+const hour = 3_600_000;
+const contents: BackupContents = {
+  cluster: 'a',
+  clusterId: 'id',
+  savedAt: 7 * hour,
+  machines: ['a', 'b', 'c'].map((hostname) => ({ id: `old-${hostname}`, hostname })),
+  logins: ['kim'],
+  packages: ['restic'],
+  hasStorage: true,
+  projects: ['shop'],
+  trialProjects: null,
+  backedUp: [{ unit: 'db.service', project: 'shop', machine: 'old-a', lastSuccess: 2 * hour }],
+  notBackedUp: [{ unit: 'mail.service', machine: 'old-b' }],
+  tied: [{ unit: 'gpu.service', option: 'MachineMetadata=gpu=yes' }],
+  jobs: [{ unit: 'migrate.service', project: 'shop', at: 4 * hour }],
+};
+const snapshotAt = (at: number) => new Map([['db.service', { at, bytes: 2048 }]]);
+
+test('the plan has the age of the snapshot, or else of the last one that the cluster knew', () => {
+  expect(restorePlanLines(contents, snapshotAt(5 * hour), 10 * hour).at(-1)).toMatch(
+    /^db.service +5h/,
+  );
+  expect(restorePlanLines(contents, new Map(), 10 * hour).at(-1)).toContain('at most 8h');
+});
+
+test('the warnings name waiting units, and migrations only if they are newer than the data', () => {
+  const subjects = (at: number) =>
+    restoreWarnings(contents, snapshotAt(at)).map((line) => line.split('.')[0]);
+  expect(subjects(3 * hour)).toEqual(['mail', 'gpu', 'migrate']);
+  expect(subjects(5 * hour)).toEqual(['mail', 'gpu']);
+});
+
+const operation = { unit: 'db.service', kind: 'restore', phase: 'switching', at: 11 } as const;
+
+test.each([
+  ['waits for a lost machine', 'old-a', [], [], true],
+  ['is on a worker that has survived', 'old-a', ['old-a'], [], false],
+  ['is restored', 'new', ['new'], [{ ...operation, phase: 'over' }], false],
+  ['is restored on a machine that is down now', 'new', [], [], false],
+  ['is half restored', 'new', ['new'], [operation], true],
+  ['was being restored at the backup', 'old-a', ['old-a'], [{ ...operation, at: 9 }], false],
+] as const)('a unit that %s', (_, home, present, operations, isRestored) => {
+  const cluster = { restoredAt: 10, present, operations, units: [{ name: 'db.service', home }] };
+  expect(remainingRestoreWork(contents, cluster).restore).toEqual(isRestored ? ['db.service'] : []);
+});
+
+test('a machine is not forgotten if it is back, or if a unit would then start empty', () => {
+  const units = [{ name: 'mail.service', home: 'old-b' }];
+  const cluster = { restoredAt: 10, present: ['old-c'], operations: [], units };
+  expect(remainingRestoreWork(contents, cluster).forget).toEqual(['old-a']);
+});
