@@ -6,6 +6,10 @@ export const setupHelp = {
     examples: [
       ['setup root@a root@b root@c --install nodejs', 'makes a cluster of three servers'],
       ['setup root@a root@d', 'adds d to the cluster of the server a'],
+      [
+        'setup root@d root@e root@f --restore restic.env',
+        'brings back a lost cluster and its data',
+      ],
       ['setup root@a root@b root@c --backup restic.env', 'turns on off-site backups'],
     ],
   },
@@ -41,6 +45,7 @@ export const setupHelp = {
     examples: [
       ['restore m1.backup --identity key.txt', 'makes this machine the only server'],
       ['restore --dry-run m1.backup', 'checks the file and lists its contents'],
+      ['restore m1.backup --trial --project shop', 'rehearses on a spare machine'],
     ],
   },
   recover: {

@@ -164,6 +164,10 @@ note_pending() {
 # Nobody needs the tokens that `init` prints. The step stays pending until `deploy_proxy`.
 init_cluster() {
   local address=$1 output tokens token
+  if grep -qs ' restore$' "$pending_file"; then
+    echo 'a restore is unfinished here: run setup with --restore again'
+    return 1
+  fi
   note_pending "init $address"
   if ! output=$(musterctl init --address "$address" -o json 2>&1); then
     echo "$output"
@@ -234,6 +238,10 @@ run_step() {
     deploy-proxy) deploy_proxy ;;
     set-certificates) set_certificates "$@" ;;
     turn-off-unattended-upgrades) turn_off_unattended_upgrades ;;
+    fetch-backup) fetch_backup "$@" ;;
+    restore) restore_cluster "$@" ;;
+    restore-data) musterctl data restore --yes "$@" ;;
+    end-restore) end_restore ;;
     musterctl) musterctl "$@" ;;
     *)
       echo "unknown step: $step" >&2

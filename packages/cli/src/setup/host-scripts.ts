@@ -1,5 +1,7 @@
+import { sftpScript } from '@muster/data';
 import changeScript from './change-host.sh';
 import inspectScript from './inspect-host.sh';
+import restoreScript from './restore-host.sh';
 
 /** The steps of inspect-host.sh, with the minutes that each may take. */
 const inspectMinutes = {
@@ -10,6 +12,9 @@ const inspectMinutes = {
   'source-addresses': 2,
   'announce-id': 2,
   reach: 2,
+  'backup-contents': 2,
+  'cluster-snapshots': 5,
+  'data-snapshots': 5,
   musterctl: 5,
 };
 
@@ -26,6 +31,10 @@ const changeMinutes = {
   'deploy-proxy': 15,
   'set-certificates': 15,
   'turn-off-unattended-upgrades': 2,
+  'fetch-backup': 240,
+  restore: 60,
+  'restore-data': 24 * 60,
+  'end-restore': 5,
   musterctl: 60,
 };
 
@@ -38,7 +47,10 @@ export interface HostScript<Step extends string> {
 }
 
 export const inspectHost: HostScript<InspectStep> = {
-  text: inspectScript,
+  text: [sftpScript, restoreScript, inspectScript].join('\n'),
   minutes: inspectMinutes,
 };
-export const changeHost: HostScript<ChangeStep> = { text: changeScript, minutes: changeMinutes };
+export const changeHost: HostScript<ChangeStep> = {
+  text: [sftpScript, restoreScript, changeScript].join('\n'),
+  minutes: changeMinutes,
+};

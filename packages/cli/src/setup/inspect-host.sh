@@ -180,6 +180,7 @@ case $step in
   announce-id) announce_id "$@" ;;
   reach) reach "$@" ;;
   backup-contents) print_backup_contents ;;
+  cluster-snapshots) print_cluster_snapshots ;;
   data-snapshots) print_data_snapshots "$@" ;;
   musterctl) musterctl "$@" -o json ;;
   *)

@@ -24,6 +24,7 @@ import {
   warn,
 } from './set-up-hosts.ts';
 import type { Setup, SetupOptions } from './set-up-hosts.ts';
+import { applySettings, planSettings } from './settings.ts';
 import type { Host } from './ssh-host.ts';
 
 interface RestoreWishes {
@@ -49,8 +50,7 @@ export async function restoreCluster(
   source: InstallationFiles,
   { storage, trialProjects, ...options }: SetupOptions & RestoreWishes,
 ): Promise<void> {
-  const install = [...new Set([...options.install, ...storage.packages])];
-  const prepared = await prepareSetup(context, connected, source, { ...options, install });
+  const prepared = await prepareSetup(context, connected, source, options);
   const setup = { ...prepared, storage, trialProjects };
   const { hosts, first, step } = setup;
   const begun = await findBegunRestore(setup);
@@ -210,7 +210,7 @@ async function resumeCluster(setup: Restoration, contents: BackupContents): Prom
   const { context, first, storage, newPackages, trialProjects, step } = setup;
   const { host } = first;
   const run = (text: string, args: readonly string[], input = '') =>
-    host.change('run-musterctl', { args, input, onLine: step(host, text) });
+    host.change('musterctl', { args, input, onLine: step(host, text) });
   const failures: string[] = [];
   const noteFailure = (error: unknown): void => void failures.push(messageOf(error));
   // The storage's keys may have changed since the backup.
@@ -227,13 +227,14 @@ async function resumeCluster(setup: Restoration, contents: BackupContents): Prom
     operations: await askServer<DataOperationBody[]>(host, 'data', 'status', '--operations'),
   });
   for (const unit of work.restore)
-    await run(`restoring the data of ${unit}`, ['data', 'restore', '--yes', unit]).catch(
-      noteFailure,
-    );
+    await host
+      .change('restore-data', { args: [unit], onLine: step(host, `restoring the data of ${unit}`) })
+      .catch(noteFailure);
   if (work.forget.length > 0)
     await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
       noteFailure,
     );
+  failures.push(...(await prepareForOsUpdates(setup)));
   if (failures.length > 0)
     refuse(
       failures,
@@ -244,4 +245,11 @@ async function resumeCluster(setup: Restoration, contents: BackupContents): Prom
       (error: unknown) =>
         warn(context, [`the restored cluster has no backup yet: ${messageOf(error)}`]),
     );
+}
+
+/** The cluster's settings are known only now, so each host is prepared like one that joins. */
+async function prepareForOsUpdates({ context, hosts, first }: Setup): Promise<string[]> {
+  const joined = hosts.map((host) => ({ ...host, step: 'join' as const }));
+  const changes = await planSettings({ hosts: joined, first: { ...first, step: 'join' } }, {});
+  return applySettings(changes, (line) => context.terminal.print(line));
 }

@@ -45,6 +45,11 @@ print_backup_contents() {
   fi
 }
 
+print_cluster_snapshots() {
+  use_storage
+  read_storage 45s snapshots --json --path /cluster.backup
+}
+
 print_data_snapshots() {
   local project=$1 unit=$2 key
   use_storage

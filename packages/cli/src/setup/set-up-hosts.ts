@@ -39,14 +39,14 @@ import { visitorWarnings } from './visitors.ts';
 import { planWarnings } from './warnings.ts';
 
 export interface SetupOptions
-  extends SshOptions, ConfirmOptions, Pick<SetupWishes, 'install' | 'role' | 'name'> {
+  extends SshOptions, ConfirmOptions, Pick<SetupWishes, 'install' | 'role' | 'name' | 'restore'> {
   readonly address?: string;
   readonly debianEtcd?: boolean;
   readonly ufw?: boolean;
   readonly settings: WantedSettings;
 }
 
-interface Setup extends Network {
+export interface Setup extends Network {
   readonly context: CommandContext;
   readonly options: SetupOptions;
   readonly source: InstallationFiles;
@@ -64,12 +64,13 @@ export async function setUpHosts(
   source: InstallationFiles,
   options: SetupOptions,
 ): Promise<void> {
-  const setup = await prepare(context, connected, source, options);
+  const setup = await prepareSetup(context, connected, source, options);
   const { hosts, first, newPackages, step } = setup;
   const founds = first.step === 'init';
   const { address, isNetworkOpen } = await confirmPlanAndOpenNetwork(setup);
   await installEverywhere(setup);
   if (founds) {
+    await assertStorageHasNoCluster(setup);
     await initOn(first.host, address, step);
     await closePorts(first.host, step);
     await turnOnRebalancing(first.host);
@@ -121,7 +122,22 @@ async function changeSettings({ context, first, settingChanges }: Setup): Promis
     );
 }
 
-async function prepare(
+/** The refusal has to come before `init`, because `--restore` takes no members of a new cluster. */
+async function assertStorageHasNoCluster({ first, options }: Setup): Promise<void> {
+  const { backup } = options.settings;
+  if (backup === undefined || first.member !== null) return;
+  // A new storage has no repository yet, and setting it reports any other failure.
+  const json = await first.host.read('cluster-snapshots', { input: backup.text }).catch(() => null);
+  if (json === null || (JSON.parse(json) ?? []).length === 0) return;
+  refuse(
+    [
+      `${backup.location} has the backups of a cluster: to bring that back, run setup with --restore instead of --backup; for a new cluster, name another path`,
+    ],
+    'no cluster was created',
+  );
+}
+
+export async function prepareSetup(
   context: CommandContext,
   connected: readonly Host[],
   source: InstallationFiles,
@@ -182,7 +198,7 @@ async function clusterFacts(
 }
 
 /** The network is checked before any change, except where the check needs new rules in ufw. */
-async function confirmPlanAndOpenNetwork(setup: Setup) {
+export async function confirmPlanAndOpenNetwork(setup: Setup) {
   const { context, options, source, hosts, cluster, candidates, step } = setup;
   const { terminal } = context;
   const check = async (headline?: string) => {
@@ -230,7 +246,10 @@ async function wantsUfwRules({ context, options }: Setup): Promise<boolean> {
 }
 
 /** A machine that the cluster has forgotten still has the files of a member. */
-function assertMembersPresent(hosts: readonly HostPlan[], present: ClusterFacts['present']): void {
+export function assertMembersPresent(
+  hosts: readonly HostPlan[],
+  present: ClusterFacts['present'],
+): void {
   const absent = hosts.find(({ id }) => !present.some((machine) => machine.id === id));
   if (absent === undefined) return;
   throw new CommandFailedError(
@@ -238,7 +257,7 @@ function assertMembersPresent(hosts: readonly HostPlan[], present: ClusterFacts[
   );
 }
 
-function warn({ terminal }: CommandContext, warnings: readonly string[]): void {
+export function warn({ terminal }: CommandContext, warnings: readonly string[]): void {
   for (const warning of warnings) terminal.printError(`warning: ${escapeControls(warning)}`);
 }
 
@@ -275,18 +294,23 @@ function changesOf(
 }
 
 function planLines(
-  { hosts, first, source, cluster, newPackages, settingChanges }: Setup,
+  { hosts, first, source, cluster, newPackages, settingChanges, options }: Setup,
   address: string,
 ): string[] {
+  const restores = options.restore !== undefined;
   const rows = hosts.map((host) => {
-    const changes = changesOf(host, source).join('; ') || 'none';
+    const names = changesOf(host, source).map((name) =>
+      restores && name === 'init' ? 'restore' : name,
+    );
+    const changes = names.join('; ') || 'none';
     return [host.shown, host.system, host.role, changes].map(escapeControls);
   });
   const verb = first.pending?.step === 'init' ? 'Finish the' : 'Create a';
+  const founding = restores
+    ? `Restore a cluster at ${address}. You confirm its backup after the installation:`
+    : `${verb} cluster at ${address}, with the firewall and the proxy:`;
   return [
-    hosts.some(({ step }) => step === 'init')
-      ? `${verb} cluster at ${address}, with the firewall and the proxy:`
-      : `The cluster of ${first.shown}:`,
+    hosts.some(({ step }) => step === 'init') ? founding : `The cluster of ${first.shown}:`,
     ...formatTable(['HOST', 'SYSTEM', 'ROLE', 'CHANGES'], rows, false),
     ...(cluster.packages.length > 0 && hosts.some(({ member }) => member === null)
       ? [
@@ -299,7 +323,13 @@ function planLines(
 }
 
 /** Members come first and one at a time, so that no new host joins an older cluster. */
-async function installEverywhere({ context, options, source, hosts, step }: Setup): Promise<void> {
+export async function installEverywhere({
+  context,
+  options,
+  source,
+  hosts,
+  step,
+}: Setup): Promise<void> {
   const mirror = context.environment['DEBIAN_MIRROR'] ?? '';
   const how = { version: source.version, mirror, takesDebianEtcd: options.debianEtcd === true };
   // An upgrade that has failed comes first, so that a second run does not take it to the next host.

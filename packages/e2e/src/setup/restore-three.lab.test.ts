@@ -67,7 +67,10 @@ test('three servers back up a SQLite service and a Compose project', async () =>
   await laptop.sh('musterctl backup-storage run');
 });
 
-test('a wrong password and a cluster that works are refused, and no backup stays on the host', async () => {
+test('a used storage, a wrong password and a cluster that works are refused, and no backup stays on the host', async () => {
+  await expect(onNewLaptop('musterctl setup --yes m1 --backup restic.env')).rejects.toThrow(
+    /no cluster was created[^]*--restore/,
+  );
   await writeOnLaptop(laptop, 'wrong.env', storage.env('cluster', 'wrong'));
   await expect(laptop.sh('musterctl setup --yes m1 --restore wrong.env')).rejects.toThrow(
     /wrong password[^]*cannot open the backup storage/,

@@ -238,3 +238,14 @@ test.each([
   expect(cluster.order(harmed)?.problem).toContain(`${key} is damaged`);
   expect(cluster.stored(other)).toBeDefined();
 });
+
+test('a trial issues internal certificates, but orders none', async () => {
+  const restore = { id: 'r', fileHash: null, firstRevision: 1, savedAt: 1, at: 1, server: 'm1' };
+  const trial = { ...restore, machines: [], isForced: false, hold: 'over', isTrial: true };
+  cluster.store.put('/muster/restore', JSON.stringify(trial));
+  cluster.setRoute(host);
+  cluster.setRoute('a.test');
+  await cluster.later();
+  expect(cluster.asked).toEqual([]);
+  expect(cluster.stored('a.test')?.source).toBe('internal');
+});

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { unpackBackup } from '@muster/cluster-backup';
 import type { Authorities, Identity } from '@muster/core';
+import { unitsInBackup } from '@muster/core/recovery';
 import { openEtcdAdmin, RestoredEtcdEditor } from '@muster/registry';
 import type { EtcdAdmin } from '@muster/registry';
 import { oldCaNoticeFile } from '@muster/servers';
@@ -32,6 +33,7 @@ import { isolatedEtcdFlags, startEtcdProgram, startPrivateEtcd } from './private
 import type { RestoreWorkspace } from './private-etcd.ts';
 import { stagedStateDirectory, stageSnapshot } from './stage-snapshot.ts';
 import type { RestoredEtcdData, StageSnapshotOptions } from './stage-snapshot.ts';
+import { unitsOfTrial } from './stage-trial.ts';
 import {
   issueServerCertificates,
   machinesInBackup,
@@ -280,4 +282,75 @@ test('data without a cluster, and a file that is no database, are refused', asyn
   await expect(stage({ snapshot: join(top, 'noise') })).rejects.toThrow(
     /^etcdutl cannot use this data \(.+\); .*restore another backup$/,
   );
+});
+
+/** Stages the snapshot with these units, each of which has been pinned and has run as a job. */
+async function stageWithUnits(
+  units: readonly (readonly [project: string, name: string, fleet: string])[],
+) {
+  const staged = await stage();
+  for (const [project, name, fleet] of units) {
+    const type = fleet === 'Once=yes' ? 'oneshot' : 'simple';
+    const main = name.endsWith('.timer')
+      ? '[Timer]\nOnCalendar=daily'
+      : `[Service]\nType=${type}\nExecStart=/bin/true`;
+    const file = `${main}\n\n[X-Fleet]\n${fleet}\n`;
+    const hash = createHash('sha1').update(file).digest('hex');
+    const unit = {
+      hash,
+      desiredState: 'launched',
+      restarts: 0,
+      project: { name: project, revision: 1 },
+      origin,
+    };
+    const records = {
+      [`unit/${name}`]: unit,
+      [`home/${name}`]: { machine: 'm1' },
+      [`runs/${name}`]: { runs: [] },
+      [`project/${project}`]: { revision: 1, written: 1, unwritten: [], done: [1] },
+    };
+    const writes = Object.entries(records).map(([path, value]) =>
+      put(`${prefix}/${path}`, JSON.stringify(value)),
+    );
+    await staged.admin.store.txn({ success: [...writes, put(`${prefix}/file/${hash}`, file)] });
+  }
+  return { data: staged.data, records: await staged.data.snapshot('id') };
+}
+
+test('a trial keeps the named projects and the proxy, without timers, alerts or machines', async () => {
+  const { data, records } = await stageWithUnits([
+    ['proxy', 'proxy.service', 'Global=true\nPorts=80 443\nProxy=haproxy'],
+    ['proxy', 'floating-ip.service', 'Global=true'],
+    ['shop', 'db.service', 'Sticky=yes'],
+    ['shop', 'dump.timer', 'MachineOf=db.service'],
+    ['mail', 'mail.service', 'Sticky=yes'],
+  ]);
+  expect(() => unitsOfTrial(records, ['shpo'])).toThrow('it has mail, proxy and shop');
+  expect([...unitsOfTrial(records, ['proxy'])]).toEqual(['proxy.service']);
+  await data.reduceToTrial(records, unitsOfTrial(records, ['shop']), authorities);
+  const { units, projects, pins, notify, corrupt } = await data.snapshot('id');
+  expect([...units.values()].map(({ name, desiredState }) => `${name} ${desiredState}`)).toEqual([
+    'db.service launched',
+    'dump.timer loaded',
+    'proxy.service launched',
+  ]);
+  expect([...projects.keys()]).toEqual(['proxy', 'shop']);
+  expect(pins.get('db.service')?.machine).toBe('m1');
+  expect([notify, corrupt, (await data.read())?.holders]).toEqual([null, [], []]);
+});
+
+test('the units that need attention on new machines are found', async () => {
+  const { records } = await stageWithUnits([
+    ['shop', 'db.service', 'Sticky=yes\nBackup=daily'],
+    ['shop', 'uploads.service', 'Sticky=yes\nMachineOf=db.service'],
+    ['shop', 'migrate.service', 'Once=yes'],
+    ['mail', 'mail.service', 'Sticky=yes\nMachineMetadata=mail=yes'],
+    ['sync', 'sync.service', 'MachineMetadata=muster-role=server'],
+  ]);
+  expect(unitsInBackup(records, now)).toEqual({
+    backedUp: [{ unit: 'db.service', project: 'shop', machine: 'm1', lastSuccess: null }],
+    notBackedUp: [{ unit: 'mail.service', machine: 'm1' }],
+    tied: [{ unit: 'mail.service', option: 'MachineMetadata=mail=yes' }],
+    jobs: [{ unit: 'migrate.service', project: 'shop', at: now }],
+  });
 });

@@ -6,11 +6,15 @@ import type { Command } from 'commander';
 import { messageOf } from '@muster/core';
 import { exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
 import { isDebianPackageName } from '../../args/package-names.ts';
+import { addTrialOptions, trialProjects } from '../../args/trial-options.ts';
+import type { TrialOptions } from '../../args/trial-options.ts';
+import { readResticEnv } from '../../backups/read-restic-env.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { parseSshDestination } from '../../connection/ssh-arguments.ts';
 import type { SshDestination } from '../../connection/ssh-arguments.ts';
 import { yesOption } from '../../output/confirm.ts';
 import { givenPackage, ownPackage } from '../../setup/installation-files.ts';
+import { restoreCluster } from '../../setup/restore-cluster.ts';
 import { setUpHosts } from '../../setup/set-up-hosts.ts';
 import type { SetupOptions } from '../../setup/set-up-hosts.ts';
 import { readWantedSettings, settingsOptions } from '../../setup/settings-options.ts';
@@ -19,7 +23,8 @@ import { HostError, SshHost } from '../../setup/ssh-host.ts';
 import { parseClusterName } from '../access/login.ts';
 
 type Options = Omit<SetupOptions, 'install' | 'settings'> &
-  SettingsOptions & {
+  SettingsOptions &
+  TrialOptions & {
     readonly install?: string[];
     readonly package?: string;
   };
@@ -44,7 +49,14 @@ export function defineSetupVerb(verb: Command, context: CommandContext): void {
     .option('--package <file>', "install this .deb of muster, not this musterctl's version")
     .option('--debian-etcd', 'on Debian 13, take its older etcd if no mirror has the pinned one')
     .option('--ufw', 'add the rules that hosts with ufw need, without asking');
-  for (const option of [...settingsOptions(), yesOption()]) verb.addOption(option);
+  const settings = settingsOptions();
+  const restore = new Option(
+    '--restore <file>',
+    'bring back the cluster and its data from the storage that this restic.env names',
+  ).conflicts(settings.map((option) => option.attributeName()));
+  for (const option of [...settings, restore]) verb.addOption(option);
+  addTrialOptions(verb);
+  verb.addOption(yesOption());
   verb.action((destinations: SshDestination[]) => runSetup(verb, context, destinations));
 }
 
@@ -61,7 +73,11 @@ async function runSetup(
   }
   const { tunnel: _tunnel, ...options } = verb.optsWithGlobals<Options>();
   const settings = await readWantedSettings(options);
-  const install = [...new Set([...(options.install ?? []), ...(settings.backup?.packages ?? [])])];
+  const trial = trialProjects(options);
+  const storage = options.restore === undefined ? null : await readResticEnv(options.restore);
+  if (trial !== null && storage === null) throw new UsageError('--trial needs --restore');
+  const needed = (storage ?? settings.backup)?.packages ?? [];
+  const install = [...new Set([...(options.install ?? []), ...needed])];
   const scratch = mkdtempSync(join(tmpdir(), 'muster-'));
   const socket = (i: number) => (process.platform === 'win32' ? null : join(scratch, `${i}`));
   const hosts = destinations.map((each, i) => new SshHost(each, options, socket(i)));
@@ -74,7 +90,9 @@ async function runSetup(
       options.package === undefined && ownPackage(scratch, (line) => context.terminal.print(line));
     const first = await connectAll(context, hosts);
     const source = own || (await givenPackage(options.package ?? '', first));
-    await setUpHosts(context, hosts, source, { ...options, install, settings });
+    const wishes = { ...options, install, settings };
+    if (storage === null) await setUpHosts(context, hosts, source, wishes);
+    else await restoreCluster(context, hosts, source, { ...wishes, storage, trialProjects: trial });
   } finally {
     context.terminal.progress(null);
     for (const host of hosts) host.close();
