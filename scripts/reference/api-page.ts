@@ -18,7 +18,7 @@ import { blocks, code, codeList, inSections, table } from './server-markdown.ts'
 /** The placeholders of the sections, with the paths that belong there. The first match counts. */
 const sections = {
   local: /^\/v1\/local\//,
-  runs: /\/(run-place|runs)$/,
+  runs: /\/(run-place|runs|forward-place|connections)$/,
   logs: /\/(journal|status|use)$|\/traffic\b/,
   servers: /^\/v1\/(servers|backup|restore|kept)\b|\/kept-files$/,
   cluster: /^\/v1\/(version|openapi|cluster|causes|events|notify)\b/,

@@ -28,6 +28,7 @@ import { restoreOperations } from './restores/operations.ts';
 import { failedChangeOperations } from './rolling-updates/operations.ts';
 import { ingressRouteOperations } from './routes/operations.ts';
 import { runOperations } from './runs/operations.ts';
+import { portForwardOperations } from './runs/port-forward.ts';
 import { etcdServerOperations } from './servers/operations.ts';
 import { timerOperations } from './timers/operations.ts';
 import { unitOperations } from './units/operations.ts';
@@ -86,6 +87,7 @@ export const apiOperations: OperationsByPath = {
   ...timerOperations,
   ...ingressRouteOperations,
   ...runOperations,
+  ...portForwardOperations,
   ...credentialOperations,
   ...variableOperations,
   ...fileOperations,

@@ -44,6 +44,7 @@ const forServers = [
   ...forWorkers,
   'PUT /v1/trees/{digest}',
   'PUT /v1/local/store',
+  'POST /v1/local/connections',
   'POST /v1/local/runs',
   'DELETE /v1/local/runs',
   ...requests.filter((line) => line.startsWith('GET /v1/local/')),
@@ -184,6 +185,7 @@ test('a worker changes nothing for anybody, and says where to go', async () => {
   expect(others).toEqual([
     'DELETE /v1/local/runs',
     'POST /v1/journal',
+    'POST /v1/local/connections',
     'POST /v1/local/runs',
     'POST /v1/plan',
     'POST /v1/projects/{project}/plan',

@@ -30,6 +30,8 @@ export const verbs: Readonly<Record<string, () => Promise<DefineVerb>>> = {
   unload: async () => (await import('./commands/units/stop.ts')).defineUnloadVerb,
   restart: async () => (await import('./commands/units/restart.ts')).defineRestartVerb,
   run: async () => (await import('./commands/units/run.ts')).defineRunVerb,
+  'port-forward': async () =>
+    (await import('./commands/units/port-forward.ts')).definePortForwardVerb,
   scale: async () => (await import('./commands/units/scale.ts')).defineScaleVerb,
   destroy: async () => (await import('./commands/units/destroy.ts')).defineDestroyVerb,
   'list-machines': async () =>

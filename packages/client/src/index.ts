@@ -21,6 +21,7 @@ export type { EventsQuery } from './read-events.ts';
 export { streamEventsWithRetry } from './resume-events.ts';
 export { startRemoteExec } from './remote-run.ts';
 export type { RemoteExecResult, RemoteRun } from './remote-run.ts';
+export { forwardSocket } from './forward-socket.ts';
 export { ExecFrameChannel, execUpgradeHeader } from './run-channel.ts';
 export { fetchServerTime } from './server-time.ts';
 export type { ServerRoute } from './join-cluster.ts';

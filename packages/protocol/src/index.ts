@@ -134,6 +134,7 @@ export type RebalanceBegunBody = BodyOf<typeof cluster.rebalanceBegunResponse>;
 export type RebalanceStoppedBody = BodyOf<typeof cluster.rebalanceStoppedResponse>;
 export type RebalancePlanBody = BodyOf<typeof cluster.rebalancePlanResponse>;
 
+export type ForwardTargetBody = BodyOf<typeof runs.forwardTargetResponse>;
 export type ExecTargetBody = BodyOf<typeof runs.execTargetResponse>;
 export type ExecsStoppedBody = BodyOf<typeof runs.execsStoppedResponse>;
 export type ProjectLimitsBody = BodyOf<typeof limits.projectLimitsResponse>;

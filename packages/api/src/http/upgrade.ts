@@ -21,10 +21,10 @@ export const httpUpgradeOptions = { shouldUpgradeCallback: asksForRun };
 
 function asksForRun({ method, url = '', headers }: IncomingMessage): boolean {
   if (method !== 'POST' || headers.upgrade !== execUpgradeHeader) return false;
-  return /^\/v1\/(?:local|units\/[^/]+)\/runs$/.test(splitPathAndQuery(url).path);
+  return /^\/v1\/(?:local|units\/[^/]+)\/(?:runs|connections)$/.test(splitPathAndQuery(url).path);
 }
 
-/** Passes the upgrade requests of `musterctl run` to the normal handler, with a response object. */
+/** Passes the upgrades of `run` and `port-forward` to the normal handler, with a response object. */
 export function handleHttpUpgrades(
   server: HttpServer | HttpsServer,
   handle: RequestListener,
@@ -71,14 +71,18 @@ export function isHttpUpgrade(req: IncomingMessage): boolean {
 export function assertHttpUpgrade(req: IncomingMessage): void {
   if (isHttpUpgrade(req)) return;
   throw new InvalidInputError(
-    `a run needs the headers "Connection: Upgrade" and "Upgrade: ${execUpgradeHeader}", which a proxy has to pass on`,
+    `this needs the headers "Connection: Upgrade" and "Upgrade: ${execUpgradeHeader}", which a proxy has to pass on`,
   );
 }
 
 /** Completes the upgrade. The response stays open, so that a closing server cuts the connection. */
-export function upgradeToRunChannel({ req, res }: HttpExchange): ExecFrameChannel {
+export function completeHttpUpgrade({ req, res }: HttpExchange): Socket {
   res.writeHead(101, { Connection: 'Upgrade', Upgrade: execUpgradeHeader }).flushHeaders();
-  return new ExecFrameChannel(req.socket);
+  return req.socket;
+}
+
+export function upgradeToRunChannel(exchange: HttpExchange): ExecFrameChannel {
+  return new ExecFrameChannel(completeHttpUpgrade(exchange));
 }
 
 function headWithoutUpgrade({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {

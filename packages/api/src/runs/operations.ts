@@ -29,7 +29,7 @@ const maxAuditedLength = 8000;
 const auditedEndLength = 1000;
 const maxProgramLength = 200;
 
-const frames = {
+export const framesResponse = {
   responses: { 101: Type.String({ description: 'The frames of `Upgrade: muster-run`.' }) },
   contentType: 'application/octet-stream',
 } as const;
@@ -53,7 +53,7 @@ export const runOperations: OperationsByPath = {
   },
   '/v1/units/{name}/runs': {
     POST: {
-      ...frames,
+      ...framesResponse,
       deployers: 'run',
       summary: 'Starts a run of exactly this unit on `machine`, or attaches to it.',
       query: execMachineQuery,
@@ -72,7 +72,7 @@ export const runOperations: OperationsByPath = {
   '/v1/local/runs': {
     POST: {
       ...local,
-      ...frames,
+      ...framesResponse,
       summary: 'Starts a run on this machine, or attaches to it. No event is stored.',
       errors: ['systemd-unavailable'],
       handle: async (exchange, context) => {

@@ -256,6 +256,7 @@ const latestVerbs: ReadonlySet<string> = new Set([
   'setup',
   'data',
   'env',
+  'port-forward',
 ]);
 
 /**

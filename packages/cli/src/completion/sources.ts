@@ -98,6 +98,7 @@ export const operandCompletionSources: Readonly<
   top: [[units(isPlaced), projects]],
   'list-units': [[units(isPlaced), projects]],
   run: [[units(isPlaced)], []],
+  'port-forward': [[units(isPlaced)], []],
   'list-unit-files': [[units(() => true)]],
   'list-timers': [[units(({ name }) => name.endsWith('.timer'))]],
   cordon: [[machinesThat(({ cordon }) => cordon === null)]],

@@ -17,6 +17,14 @@ export const namesAndSecretsHelp = {
       ['routes --retry shop.example.com', 'asks the CA again after you have repaired an error'],
     ],
   },
+  'port-forward': {
+    details:
+      'It listens on 127.0.0.1 until Ctrl-C, and passes each connection on through the API. It needs an admin.',
+    examples: [
+      ['port-forward shop-db', 'lets a local client reach the database'],
+      ['port-forward shop-db 5432 --port 15432', 'uses another local port'],
+    ],
+  },
   env: {
     details:
       'The variables are kept in the secret PROJECT-env, which the templates of "new" load. "credential undo PROJECT-env" takes the last change back.',

@@ -55,7 +55,7 @@ const verbsByHeading = {
   'Machines and scheduling:':
     'list-machines metadata cordon uncordon drain reboot updates machine brake cluster rebalance ssh',
   'Servers and backups:': 'servers backup restore recover accept',
-  'Networking:': 'names routes',
+  'Networking:': 'names routes port-forward',
   'Secrets and access:': 'credential env token login context certificate',
   'Setting up machines:': 'setup init join leave set-address',
 };

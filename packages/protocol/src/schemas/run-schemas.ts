@@ -13,6 +13,19 @@ export const execMachineQuery = Type.Object({ machine: Type.Optional(machineId) 
 
 export const localExecsQuery = Type.Object({ unit: unitName });
 
+const forwardedPort = Type.String({
+  description: 'A TCP port that the unit declares.',
+  pattern: '^[0-9]{1,5}$',
+  fault: () => 'must be the number of a port',
+});
+
+export const forwardQuery = Type.Object({
+  machine: Type.Optional(machineId),
+  port: Type.Optional(forwardedPort),
+});
+
+export const localForwardQuery = Type.Object({ unit: unitName, port: forwardedPort });
+
 export const terminalSize = strictObject({
   rows: uint({ maximum: 65_535 }),
   columns: uint({ maximum: 65_535 }),
@@ -64,6 +77,13 @@ export const execTargetResponse = Type.Object({
 export const localExecsStoppedResponse = Type.Object({ units: Type.Array(Type.String()) });
 
 const onMachine = { machine: Type.String(), hostname: Type.String() };
+
+export const forwardTargetResponse = Type.Object({
+  unit: execTargetResponse.properties.unit,
+  ...onMachine,
+  port: uint(),
+  addresses: Type.Array(Type.String(), { description: 'The machine tries these in order.' }),
+});
 
 export const execsStoppedResponse = Type.Object({
   stopped: Type.Array(Type.Object({ ...onMachine, unit: Type.String() })),

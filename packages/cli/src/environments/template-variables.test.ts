@@ -1,0 +1,16 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { splitArguments, templateVariables } from '@muster/core';
+
+test('an import leaves out every variable that it could override in a template', () => {
+  const root = resolve(__dirname, '../../templates');
+  const names = readdirSync(root, { recursive: true, encoding: 'utf8' })
+    .filter((path) => /\.(?:service|container)$/.test(path))
+    .map((path) => readFileSync(resolve(root, path), 'utf8'))
+    .filter((text) => text.includes('/run/credstore/my-app-env'))
+    .flatMap((text) => text.match(/(?<=^Environment=).*/gm) ?? [])
+    .flatMap(splitArguments)
+    .map((word) => word.replace(/=.*/, ''));
+  expect(names).toContain('NODE_ENV');
+  expect(names.filter((name) => !templateVariables.includes(name))).toEqual([]);
+});
