@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
-import { pipeline } from 'node:stream/promises';
 import { ApiError, forwardSocket, isTooOld } from '@muster/client';
 import { InvalidInputError, isDown, messageOf, shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
@@ -175,5 +174,8 @@ async function relay(
     remote.destroy();
   };
   remote.setTimeout(relaySilenceMs, close);
-  void Promise.race([pipeline(client, remote), pipeline(remote, client)]).then(close, close);
+  for (const socket of [client, remote])
+    socket.on('error', close).once('end', close).once('close', close);
+  if (client.destroyed) close();
+  else client.pipe(remote).pipe(client);
 }
