@@ -19,8 +19,14 @@ export type {
 } from './operations/host.ts';
 export { DataMove } from './operations/move.ts';
 export { DataRestore } from './operations/restore.ts';
-export { chooseSnapshot, matchSnapshot, parseSnapshots } from './operations/snapshots.ts';
+export {
+  chooseSnapshot,
+  isOwnSnapshot,
+  matchSnapshot,
+  parseSnapshots,
+} from './operations/snapshots.ts';
 export type { DataSnapshot } from './operations/snapshots.ts';
+export { dataRestoreScript } from './scripts/restore-script.ts';
 export { inheritedState, initialState } from './operations/state.ts';
 export { DataStepRunner } from './operations/step-runner.ts';
 export { sftpScript } from './scripts/sftp-script.ts';

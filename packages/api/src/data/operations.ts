@@ -120,6 +120,8 @@ function renderOperation(operation: DataOperation): DataOperationBody {
     from: operation.from ?? null,
     to,
     snapshot: operation.snapshot ?? null,
+    ...(operation.source && { source: operation.source }),
+    ...(operation.isPartial && { partial: true }),
     phase,
     units,
     launched,

@@ -61,6 +61,9 @@ export async function requestDataOperation(
   const { kind, machine, timeoutMs } = request;
   if ((kind === 'restore') !== (request.snapshot !== undefined))
     throw new InvalidInputError('a restore needs a snapshot, and a move takes none');
+  const hasOptions = request.source !== undefined || request.partial === true;
+  if (hasOptions && (request.snapshot ?? 'empty') === 'empty')
+    throw new InvalidInputError('source and partial need the id of a snapshot');
   return retryWithSnapshot(writer, busyText, async (snapshot) => {
     const { revision } = snapshot;
     const stored = snapshot.dataOperations.get(unit);
@@ -72,7 +75,7 @@ export async function requestDataOperation(
     }
     const earlier = stored?.phase === 'over' ? undefined : stored;
     if (earlier !== undefined && earlier.kind !== kind) throw unfinishedError(snapshot, earlier);
-    assertFeatureSupported(snapshot, 'dataOperations');
+    assertFeatureSupported(snapshot, hasOptions ? 'restoreOptions' : 'dataOperations');
     const plan = kind === 'move' ? planMove : planRestore;
     const state = plan(writer, snapshot, { ...request, unit }, earlier);
     if (state === null) return { revision, operation: null };
@@ -127,10 +130,11 @@ function planRestore(
 ): DataOperationState {
   const { kind, unit, machine: to } = wish;
   const { units } = planDataRestore(withoutOperationOf(snapshot, unit), writer.explainer, unit, to);
-  const state = initialState(
-    { kind, unit, to, units, snapshot: wish.snapshot },
-    writer.clock.now(),
-  );
+  const state: DataOperationState = {
+    ...initialState({ kind, unit, to, units, snapshot: wish.snapshot }, writer.clock.now()),
+    source: wish.source,
+    isPartial: wish.partial || undefined,
+  };
   if (stored === undefined || stored.phase === 'reverting') return state;
   // A record from a backup does not know what has happened to the data since.
   const phase = writer.units.dataOperations.isFromBackup(stored, snapshot)

@@ -28,17 +28,21 @@ export async function carryOutDataOperation(
 }
 
 async function begin(context: CommandContext, request: DataRequest): Promise<DataOutcome | null> {
-  const { kind, unit, to: machine, snapshot, timeout } = request;
+  const { kind, unit, to: machine, snapshot, source, isPartial, timeout } = request;
   const body = {
     kind,
     machine,
     ...(snapshot !== undefined && { snapshot }),
+    ...(source && { source }),
+    ...(isPartial && { partial: true }),
     ...(timeout !== undefined && { timeoutMs: Math.ceil(timeout * 1000) }),
   };
+  // The state that musterctl would keep has no place for these options.
+  const needsLeader = source !== undefined || isPartial;
   const stored = await context
     .connect()
     .beginDataOperation(unit, body)
-    .catch(fallbackOnErrorCodes(unsupportedCodes, null));
+    .catch(fallbackOnErrorCodes(needsLeader ? [] : unsupportedCodes, null));
   if (stored === null) {
     context.terminal.printError(
       `This cluster cannot carry out the ${kind} by itself, so keep musterctl running.`,

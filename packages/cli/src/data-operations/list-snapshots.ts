@@ -1,5 +1,5 @@
-import type { ApiClient } from '@muster/client';
 import { backupUnitsOf, fallbackOnErrorCodes } from '@muster/core';
+import type { DataOperationState } from '@muster/core';
 import { clientHelperFile, initialState, parseSnapshots } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
 import type { ExecTargetBody } from '@muster/protocol';
@@ -13,72 +13,73 @@ import {
   readClientOperation,
 } from './client-cluster.ts';
 
+/** The repository of a backup, or with `source` that of another unit. */
+export interface RepositoryAccess extends Pick<DataOperationState, 'source'> {
+  readonly backup: DataBackup;
+  /** Only this machine is asked. */
+  readonly machine?: string | undefined;
+  /** The value of --timeout. It limits each wait for the cluster, but not a download. */
+  readonly timeout?: number | undefined;
+}
+
+type Reader = (place: ExecTargetBody, snapshots: DataSnapshot[]) => Promise<void>;
+
 /**
  * Reads the repository in the unit's backup job, or else on the machine that a restore would take.
- * @param machine - only this one is asked
+ * @param readMore - is called while the unit of `place` has the repository's secret
  */
 export async function listSnapshots(
   context: CommandContext,
-  backup: DataBackup,
-  machine?: string,
-  timeout?: number,
+  access: RepositoryAccess,
+  readMore?: Reader,
 ): Promise<DataSnapshot[]> {
   const client = context.connect();
-  const { unit } = backup;
-  const own = await client
-    .runPlace(backupUnitsOf(unit).job, machine)
-    .then((place) => readIn(client, place, unit))
-    .catch(
-      fallbackOnErrorCodes(['not-placed', 'not-on-machine', 'not-here', 'machine-absent'], null),
-    );
-  if (own !== null) return own;
-  return readInHelper(
-    context,
-    backup,
-    machine ?? (await client.repeatedDataRestorePlan(unit)).machine,
-    timeout,
-  );
+  const { backup, source = backup, machine } = access;
+  let snapshots: DataSnapshot[] = [];
+  const read = async (place: ExecTargetBody, signal?: AbortSignal): Promise<void> => {
+    const steps = clientSteps(client, place, 'restore', '');
+    snapshots = parseSnapshots(await steps.run('snapshots', [source.unit], signal));
+    await readMore?.(place, snapshots);
+  };
+  const elsewhere = ['not-placed', 'not-on-machine', 'not-here', 'machine-absent'];
+  const isRead =
+    source.project === backup.project &&
+    (await client
+      .runPlace(backupUnitsOf(backup.unit).job, machine)
+      .then(read)
+      .then(() => true, fallbackOnErrorCodes(elsewhere, false)));
+  if (!isRead) await readInHelper(context, access, read);
+  return snapshots;
+}
+
+/** Returns what tells the snapshots of this cluster from those of others. */
+export async function clusterIdentity({ connect }: CommandContext) {
+  const [{ id }, { restore }] = await Promise.all([connect().cluster(), connect().restore()]);
+  return { cluster: id, restore };
 }
 
 /** Reads the repository from a machine, in a temporary unit that brings the secret there. */
 async function readInHelper(
   context: CommandContext,
-  { unit, project }: DataBackup,
-  machine: string,
-  timeout = helperLoadSeconds,
-): Promise<DataSnapshot[]> {
+  { backup: { unit, project }, source, machine, timeout = helperLoadSeconds }: RepositoryAccess,
+  read: (place: ExecTargetBody, signal: AbortSignal) => Promise<void>,
+): Promise<void> {
+  const to = machine ?? (await context.connect().repeatedDataRestorePlan(unit)).machine;
   const cluster = clientCluster(context, timeout);
   const name = `data-list-${unit.replace('@', ':')}`;
-  const state = initialState({ kind: 'restore', unit, to: machine, units: [] }, Date.now());
+  const state = { ...initialState({ kind: 'restore', unit, to, units: [] }, Date.now()), source };
   // This refuses to replace a unit of the user.
   await readClientOperation(cluster, state, name);
   const file = clientHelperFile(state, project ?? undefined);
   const revision = await cluster.writeUnits([
     { name, file, desiredState: 'loaded', replace: true },
   ]);
-  let snapshots: DataSnapshot[] = [];
   try {
     await runInterruptibly(async (signal) => {
       await cluster.awaitUnits([name], 'loaded', revision);
-      snapshots = await readIn(
-        context.connect(),
-        await cluster.runPlace(name, machine),
-        unit,
-        signal,
-      );
+      await read(await cluster.runPlace(name, to), signal);
     });
-    return snapshots;
   } finally {
     await context.connect().destroyUnits([name]);
   }
-}
-
-async function readIn(
-  client: ApiClient,
-  place: ExecTargetBody,
-  unit: string,
-  signal?: AbortSignal,
-): Promise<DataSnapshot[]> {
-  const steps = clientSteps(client, place, 'restore', '');
-  return parseSnapshots(await steps.run('snapshots', [unit], signal));
 }

@@ -2,7 +2,10 @@ import { dataOperationCommand, escapeControls } from '@muster/core';
 import type { DataOperationState } from '@muster/core';
 import { formatByteSize } from '../output/plain-text.ts';
 
-export interface DataRequest extends Pick<DataOperationState, 'kind' | 'unit' | 'to'> {
+export interface DataRequest extends Pick<
+  DataOperationState,
+  'kind' | 'unit' | 'to' | 'source' | 'isPartial'
+> {
   readonly snapshot?: string;
   readonly nameOf: (id: string) => string;
   /** The value of --timeout. It limits each wait for the cluster, but not the copying. */

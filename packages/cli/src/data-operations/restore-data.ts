@@ -1,11 +1,10 @@
-import { escapeControls } from '@muster/core';
-import { chooseSnapshot, matchSnapshot } from '@muster/data';
+import { escapeControls, publicStatePath } from '@muster/core';
+import { chooseSnapshot, isOwnSnapshot, matchSnapshot } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { hostnameResolver } from '../connection/find-machine.ts';
-import type { DataBackup } from '../output/backup-lines.ts';
 import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { formatByteSize } from '../output/plain-text.ts';
@@ -13,15 +12,13 @@ import { ageText } from '../output/time-text.ts';
 import { awaitOutcome, carryOutDataOperation } from './carry-out.ts';
 import { clientCluster, readClientOperation } from './client-cluster.ts';
 import { followOperation } from './follow-operation.ts';
-import { listSnapshots } from './list-snapshots.ts';
+import { clusterIdentity, listSnapshots } from './list-snapshots.ts';
+import type { RepositoryAccess } from './list-snapshots.ts';
 
-interface DataRestoreRequest extends ConfirmOptions {
-  readonly backup: DataBackup;
-  readonly machine: string | undefined;
+interface DataRestoreRequest extends ConfirmOptions, RepositoryAccess {
   /** The beginning of a snapshot's id, or `empty`. */
   readonly snapshot: string | undefined;
-  /** The value of --timeout. It limits each wait for the cluster, but not the download. */
-  readonly timeout?: number;
+  readonly isPartial?: true | undefined;
 }
 
 /**
@@ -44,16 +41,21 @@ export async function restoreData(
   const earlier =
     operation ?? (await readClientOperation(clientCluster(context, wish.timeout), request));
   // A restore from a backup of the cluster may have ended long ago, with a snapshot that is old now.
-  const begunWith =
-    operation?.result === 'abandoned' ? undefined : (earlier?.snapshot ?? undefined);
+  const isStale = operation?.result === 'abandoned';
+  const hasNewSource = wish.source !== undefined && wish.source.unit !== earlier?.source?.unit;
+  const begunWith = isStale || hasNewSource ? undefined : (earlier?.snapshot ?? undefined);
+  const keepsSnapshot = begunWith?.startsWith(wish.snapshot ?? '') === true;
+  const options = {
+    source: wish.source ?? (keepsSnapshot ? earlier?.source : undefined),
+    isPartial: wish.isPartial || (keepsSnapshot && operation?.partial) || undefined,
+  };
   if (begunWith === 'empty' && wish.snapshot === undefined)
     throw new CommandFailedError(
       'an empty start is unfinished: say --empty again, or choose a --snapshot',
     );
   const present = begunWith === undefined ? [] : await client.machines();
   const machine = wish.machine ?? present.find(({ id }) => id === earlier?.to)?.id;
-  const isSame =
-    begunWith !== undefined && begunWith.startsWith(wish.snapshot ?? '') && machine === earlier?.to;
+  const isSame = begunWith !== undefined && keepsSnapshot && machine === earlier?.to;
   if (isSame && operation?.result === null) {
     // A new request would restore the data a second time if this operation had just ended.
     const same = { ...request, to: operation.to, snapshot: begunWith };
@@ -74,33 +76,46 @@ export async function restoreData(
     snapshot = begunWith;
   } else {
     const id = wish.snapshot ?? begunWith;
-    snapshot = id === 'empty' ? id : await showSnapshot(context, { ...wish, snapshot: id }, plan);
+    snapshot =
+      id === 'empty'
+        ? id
+        : await showSnapshot(context, { ...wish, ...options, snapshot: id }, plan);
     const what = id === 'empty' ? 'without data' : 'with these data';
     await confirm(terminal, wish, `Stop ${unit}, and put it on ${hostname} ${what}?`);
   }
-  await carryOutDataOperation(context, { ...request, to: plan.machine, snapshot });
+  await carryOutDataOperation(context, { ...request, ...options, to: plan.machine, snapshot });
   return hostname;
 }
 
 /** Chooses the snapshot, and prints what the user has to know about it. @returns its full id */
 async function showSnapshot(
   context: CommandContext,
-  { backup, snapshot: id, timeout }: DataRestoreRequest,
+  { backup, snapshot: id, source, isPartial, timeout }: DataRestoreRequest,
   plan: DataRestorePlanBody,
 ): Promise<string> {
   const { unit } = backup;
   const say = (line: string): void => context.terminal.printError(escapeControls(line));
-  const all = await listSnapshots(context, backup, plan.machine, timeout);
-  const chosen = chooseSnapshot(all, { unit, id, cluster: (await context.connect().cluster()).id });
+  const all = await listSnapshots(context, { backup, source, machine: plan.machine, timeout });
+  const own = await clusterIdentity(context);
+  const chosen = chooseSnapshot(all, { unit: source?.unit ?? unit, id, ...own });
   const describe = (each: DataSnapshot): string =>
     `${each.id.slice(0, 8)} from ${ageText(each.at, Date.now())} ago, with ${formatByteSize(each.bytes)}`;
-  say(`The snapshot is ${describe(chosen)}.`);
-  const earlier = all.findLast(({ series, at }) => series !== chosen.series && at < chosen.at);
+  say(`The snapshot${source ? ` of ${source.unit}` : ''} is ${describe(chosen)}.`);
+  const earlier = all
+    .filter((each) => each.cluster !== own.cluster || isOwnSnapshot(each, own))
+    .findLast(({ series, at }) => series !== chosen.series && at < chosen.at);
   if (id === undefined && earlier !== undefined)
     say(`The last one before a move, restore or empty start is ${describe(earlier)}.`);
+  const later = all.findLast((each) => each.at > chosen.at && isOwnSnapshot(each, own));
+  if (id === undefined && later !== undefined)
+    say(
+      `warning: the newer ${describe(later)}, ${later.isPartial ? 'has lost data' : 'follows an empty start'}`,
+    );
   if (chosen.method === 'live')
     say('warning: its files were copied while they could change, and may be inconsistent');
-  for (const path of matchSnapshot(chosen, plan, unit).missing)
-    say(`warning: it does not contain ${path}`);
+  const { directories, missing } = matchSnapshot(chosen, plan, { unit, source, isPartial });
+  for (const { saved, path } of source ? directories : [])
+    say(`Its ${publicStatePath(saved)} replaces ${publicStatePath(path)}.`);
+  for (const path of missing) say(`warning: it does not contain ${path}`);
   return chosen.id;
 }

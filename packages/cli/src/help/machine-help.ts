@@ -125,7 +125,17 @@ export const machineHelp = {
         'data restore wiki-db --to node-2 --snapshot 1a2b3c4d',
         'chooses the machine and the snapshot',
       ],
+      ['data restore staging-wiki-db --from wiki-db', "fills staging with production's data"],
     ],
+  },
+  'data get': {
+    details: 'It writes to the standard output, and changes nothing.',
+    examples: [['data get wiki-db pages/home.txt', 'prints a file of the latest snapshot']],
+  },
+  'data repair': {
+    details:
+      'It reads all data, drops what is unreadable, and runs a backup, which uploads what the machine still has. Snapshots that still lack data are replaced with partial ones. It also accepts the loss of a repository.',
+    examples: [['data repair wiki-db', 'ends the problem of a damaged repository']],
   },
   'data status': {
     details: 'It lists the latest operation of each unit, until a week after its end.',

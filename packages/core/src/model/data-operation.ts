@@ -25,6 +25,13 @@ export const dataOperationResults = ['done', 'failed', 'canceled', 'abandoned'] 
 /** The leader runs the steps of an operation in a unit whose name begins so. */
 export const dataOperationHelperPrefix = 'muster-data-operation-';
 
+/** The unit whose snapshots another unit gets. It need not exist any more. */
+interface SnapshotSource {
+  readonly unit: string;
+  /** The secret of this project opens the repository. */
+  readonly project: string;
+}
+
 /** The state that a move or restore needs in order to continue after an interruption. */
 export interface DataOperationState {
   readonly kind: (typeof dataOperationKinds)[number];
@@ -36,6 +43,9 @@ export interface DataOperationState {
   readonly to: string;
   /** The full id of the snapshot that is restored, or `empty`. */
   readonly snapshot?: string | undefined;
+  readonly source?: SnapshotSource | undefined;
+  /** A restore goes on without the files that cannot be read. */
+  readonly isPartial?: true | undefined;
   readonly phase: (typeof dataOperationPhases)[number];
   /** The units that share the machine, including `unit`. */
   readonly units: readonly string[];

@@ -17,7 +17,7 @@ type Subject = Pick<DataOperationState, 'kind' | 'unit'>;
  * its settings, like commands of `musterctl run`. For a restore, it gets the repository's secret.
  */
 export function helperFile(
-  { kind, to }: Pick<DataOperationState, 'kind' | 'to'>,
+  { kind, to, source }: Pick<DataOperationState, 'kind' | 'to' | 'source'>,
   project: string | undefined,
 ): string {
   const lines = [
@@ -28,7 +28,8 @@ export function helperFile(
   ];
   if (kind === 'move') lines.push('[X-Fleet]', 'Global=true');
   else {
-    lines.push('Type=oneshot', `EnvironmentFile=-/run/credstore/${backupSecretOf(project ?? '')}`);
+    const secret = backupSecretOf(source?.project ?? project ?? '');
+    lines.push('Type=oneshot', `EnvironmentFile=-/run/credstore/${secret}`);
     lines.push('[X-Fleet]', `MachineID=${to}`);
   }
   return `${lines.join('\n')}\n`;

@@ -1,4 +1,4 @@
-import { CommandFailedError } from '@muster/core';
+import { CommandFailedError, escapeControls } from '@muster/core';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import type { DataRestoreStep } from '../scripts/restore-script.ts';
 import { DataProcedure } from './procedure.ts';
@@ -7,6 +7,8 @@ import { chooseSnapshot, matchSnapshot, parseSnapshots } from './snapshots.ts';
 import type { DataSnapshot, RestoredDirectory } from './snapshots.ts';
 
 type Target = LockedMachine<DataRestoreStep>;
+
+const maxDamagedFiles = 30;
 
 /**
  * Restores the data of a unit and of those that share its machine. Nothing stops before the data
@@ -17,7 +19,7 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     const { host } = this;
     const target = await this.machine(this.state.to);
     if (this.state.phase !== 'starting') {
-      if (this.state.isInstalled) await this.#loadUnits(await this.#plan());
+      if (this.state.isInstalled) await this.#loadUnits(target, await this.#plan());
       else await this.#replace(target);
       // Once the next phase is stored, the units start with whatever a power cut has left of the data.
       await target.run('sync', []);
@@ -43,10 +45,11 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     const first = await this.#plan();
     const snapshot = await this.#findSnapshot(target);
     const directories =
-      snapshot === null ? [] : matchSnapshot(snapshot, first, this.state.unit).directories;
+      snapshot === null ? [] : matchSnapshot(snapshot, first, this.state).directories;
     const paths = snapshot === null ? first.directories : directories.map(({ path }) => path);
     await host.save({ paths });
-    await target.run('prepare', [`${Math.ceil((snapshot?.bytes ?? 0) / 1024)}`, ...paths]);
+    const sizes = [snapshot?.bytes ?? 0, snapshot?.usedBytes ?? 0];
+    await target.run('prepare', [...sizes.map((bytes) => `${Math.ceil(bytes / 1024)}`), ...paths]);
     if (snapshot !== null) await this.#download(target, snapshot, directories);
     const plan = await this.#plan();
     if (plan.directories.join() !== first.directories.join())
@@ -58,12 +61,13 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     if (snapshot !== null) await target.run('install', paths);
     // A dump may be half loaded after an interruption, so it needs a new download.
     if (snapshot !== null && snapshot.method !== 'dump') await host.save({ isInstalled: true });
-    await this.#loadUnits(plan);
+    await this.#loadUnits(target, plan);
     if (snapshot?.method === 'dump') await this.#loadDump(plan);
   }
 
   async #findSnapshot(target: Target): Promise<DataSnapshot | null> {
-    const { unit, snapshot: id } = this.state;
+    const { unit } = this.state.source ?? this.state;
+    const id = this.state.snapshot;
     if (id === 'empty') return null;
     const all = parseSnapshots(await target.run('snapshots', [unit], this.host.canceled));
     return chooseSnapshot(all, { unit, id });
@@ -71,15 +75,22 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
 
   async #download(
     target: Target,
-    { id }: DataSnapshot,
+    snapshot: DataSnapshot,
     directories: readonly RestoredDirectory[],
   ): Promise<void> {
     const { host } = this;
+    const { unit } = this.state.source ?? this.state;
+    const extent = this.state.isPartial ? 'partial' : 'whole';
     const onOutput = (kib: string): void => host.showBytes((parseInt(kib) || 0) * 1024);
     for (const { saved, path, bytes } of directories) {
       await host.say(`Downloading ${path} to ${target.hostname}`);
-      const args = [this.state.unit, id, saved, path, `${bytes}`];
-      await target.run('download', args, host.canceled, onOutput);
+      const args = [unit, snapshot.id, saved, path, `${bytes}`, `${snapshot.bytes}`, extent];
+      const output = await target.run('download', args, host.canceled, onOutput);
+      const damaged = output.match(/(?<=^damaged ).+/gm) ?? [];
+      for (const file of damaged.slice(0, maxDamagedFiles))
+        await host.say(escapeControls(`warning: ${file} is missing or incomplete`));
+      if (damaged.length > maxDamagedFiles)
+        await host.say(`warning: so are ${damaged.length - maxDamagedFiles} more files`);
     }
   }
 
@@ -104,7 +115,8 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     await this.stopRuns(this.#services(), plan.machine);
   }
 
-  async #loadUnits({ sticky, machine }: DataRestorePlanBody): Promise<void> {
+  async #loadUnits(target: Target, { sticky, machine }: DataRestorePlanBody): Promise<void> {
+    await target.run('mark-started', [this.state.unit]);
     for (const name of sticky) {
       const { result } = await this.host.cluster.moveUnit(name, machine, { leaveData: true });
       if (result === 'begun')

@@ -1,5 +1,6 @@
 import { CommandFailedError, escapeControls, publicStatePath } from '@muster/core';
-import type { DiskImage } from '@muster/core';
+import type { DataOperationState, DiskImage } from '@muster/core';
+import { isOwnHistory } from '@muster/core/recovery';
 import type { DataRestorePlanBody } from '@muster/protocol';
 
 /** A complete snapshot in a unit's repository. */
@@ -12,7 +13,20 @@ export interface DataSnapshot {
   readonly series: string;
   readonly method: string;
   readonly bytes: number;
+  /** The size without the holes of sparse files. */
+  readonly usedBytes: number;
   readonly paths: readonly string[];
+  /** The id of the cluster's latest restore at that time. */
+  readonly restore?: string | undefined;
+  /** The unit had started empty while the storage could not say whether it has snapshots. */
+  readonly isUnchecked: boolean;
+  /** A repair has removed unreadable data from it. */
+  readonly isPartial: boolean;
+}
+
+interface ClusterIdentity {
+  readonly cluster?: string;
+  readonly restore?: Parameters<typeof isOwnHistory>[1];
 }
 
 interface ResticSnapshot extends Pick<DataSnapshot, 'id' | 'paths'> {
@@ -28,26 +42,48 @@ export function parseSnapshots(json: string): DataSnapshot[] {
     const tag = (key: string) => tags.find((each) => each.startsWith(`${key}=`))?.split('=')[1];
     const [series, method, bytes] = [tag('series'), tag('method'), Number(tag('kib')) * 1024];
     if (series === undefined || method === undefined || !Number.isSafeInteger(bytes)) return [];
-    return { id, at: Date.parse(time), cluster, series, method, bytes, paths };
+    return {
+      id,
+      at: Date.parse(time),
+      cluster,
+      series,
+      method,
+      bytes,
+      usedBytes: Math.min(bytes, Number(tag('used')) * 1024 || bytes),
+      paths,
+      restore: tag('restore'),
+      isUnchecked: tag('start') === 'unchecked',
+      isPartial: tags.includes('repaired'),
+    };
   });
   return complete.sort((a, b) => a.at - b.at);
+}
+
+export function isOwnSnapshot(snapshot: DataSnapshot, own: ClusterIdentity): boolean {
+  return snapshot.cluster === own.cluster && isOwnHistory(snapshot, own.restore ?? null);
 }
 
 /** Returns the snapshot whose id begins with `id`, or without one the cluster's latest. */
 export function chooseSnapshot(
   snapshots: readonly DataSnapshot[],
-  { unit, cluster, id }: { unit: string; cluster?: string; id: string | undefined },
+  { unit, id, ...own }: ClusterIdentity & { unit: string; id: string | undefined },
 ): DataSnapshot {
+  const hidesOlderData = ({ isUnchecked, series, at }: DataSnapshot): boolean =>
+    isUnchecked &&
+    snapshots.some((old) => !old.isUnchecked && old.series !== series && old.at < at);
+  const candidates = snapshots.filter((each) => !each.isPartial && !hidesOlderData(each));
   const [chosen, second] =
     id === undefined
-      ? snapshots.filter((each) => each.cluster === cluster).slice(-1)
+      ? candidates.filter((each) => isOwnSnapshot(each, own)).slice(-1)
       : snapshots.filter((each) => each.id.startsWith(id));
   if (chosen !== undefined && second === undefined) return chosen;
   const what = id === undefined ? 'snapshot from this cluster' : `single snapshot ${id}`;
+  const latest = id === undefined ? candidates.at(-1) : undefined;
+  const example = latest ? `. The latest is --snapshot ${latest.id.slice(0, 8)}` : '';
   const remedy =
     snapshots.length === 0
       ? 'to start without data, say --empty'
-      : `choose one from "musterctl data list ${unit}" with --snapshot`;
+      : `choose one from "musterctl data list ${unit}" with --snapshot${example}`;
   throw new CommandFailedError(`${unit} has no ${what}: ${remedy}`);
 }
 
@@ -61,26 +97,52 @@ export type RestoredDirectory = DiskImage & { readonly saved: string };
 export function matchSnapshot(
   snapshot: DataSnapshot,
   plan: DataRestorePlanBody,
-  unit: string,
+  { unit, source, isPartial }: Pick<DataOperationState, 'unit' | 'source' | 'isPartial'>,
 ): { directories: RestoredDirectory[]; missing: string[] } {
   if (snapshot.method === 'dump' && plan.restoreCommand === null)
     throw new CommandFailedError(
       `it has a dump: give ${unit} its BackupCommand= and RestoreCommand= again`,
     );
-  const saved = snapshot.paths.map(publicStatePath);
-  const lacking = plan.directories.filter((path) => !saved.includes(path));
-  const unused = saved.filter((path) => !plan.directories.includes(path));
+  if (snapshot.isPartial && !isPartial)
+    throw new CommandFailedError('it has lost data: say --partial to take the rest');
+  const names = snapshot.paths.map(publicStatePath);
+  const targets = source ? mapDirectories(names, plan.directories, source.unit, unit) : names;
+  const lacking = plan.directories.filter((path) => !targets.includes(path));
+  const unused = targets.filter((path) => !plan.directories.includes(path));
   if (lacking.length > 0 && unused.length > 0) {
     const mismatch = `it has ${unused.join(', ')}, but the units use ${lacking.join(', ')}`;
     throw new CommandFailedError(escapeControls(`${mismatch}: apply the old names first`));
   }
-  const directories = snapshot.paths
-    .filter((path) => plan.directories.includes(publicStatePath(path)))
-    .map((path) => {
-      const image = plan.images.find(
-        (each) => publicStatePath(each.path) === publicStatePath(path),
-      );
-      return { saved: path, path, bytes: 0, ...image };
-    });
+  const directories = snapshot.paths.flatMap((saved, index) => {
+    const target = targets[index] ?? '';
+    if (!plan.directories.includes(target)) return [];
+    const image = plan.images.find((each) => publicStatePath(each.path) === target);
+    const isPrivate = saved !== names[index] && !target.endsWith('/_data');
+    const path = isPrivate ? target.replace('/var/lib', '$&/private') : target;
+    return { saved, path, bytes: 0, ...image };
+  });
   return { directories, missing: [...lacking, ...plan.omitted] };
+}
+
+/**
+ * Returns the own directory for each of another unit's, or that one itself if none fits. Their
+ * names may differ in the same prefix as those of the units. A single directory always fits.
+ */
+function mapDirectories(
+  saved: readonly string[],
+  own: readonly string[],
+  source: string,
+  unit: string,
+): readonly string[] {
+  if (saved.length === 1 && own.length === 1) return own;
+  let [from, to] = [source, unit];
+  while (from !== '' && from.at(-1) === to.at(-1))
+    [from, to] = [from.slice(0, -1), to.slice(0, -1)];
+  return saved.map((path) => {
+    const [parent = ''] = /^\/var\/lib\/(?:containers\/storage\/volumes\/)?/.exec(path) ?? [];
+    const renamed = path.replace(parent + from, parent + to);
+    return !own.includes(path) && own.includes(renamed) && !saved.includes(renamed)
+      ? renamed
+      : path;
+  });
 }

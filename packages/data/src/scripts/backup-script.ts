@@ -1,6 +1,13 @@
+import record from './backup-record.sh';
 import backup from './backup.sh';
 import directories from './directories.sh';
+import markers from './markers.sh';
 import restic from './restic.sh';
+import sftp from './sftp.sh';
+import verify from './verify.sh';
+import watchdog from './watchdog.sh';
+
+const parts = [directories, markers, sftp, restic, watchdog, record, verify, backup];
 
 /** The bash script of the jobs that `generateBackupUnits` writes. */
-export const backupScript = [directories, restic, backup].join('\n');
+export const backupScript = parts.join('\n');

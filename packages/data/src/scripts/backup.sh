@@ -1,9 +1,11 @@
 # shellcheck shell=bash
-# The job of Backup=. Needs directories.sh and restic.sh.
+# The job of Backup=. Needs the other files that backup-script.ts names.
 # Arguments: the cluster's id, the unit, the method (live, dump or stopped), and the directories.
 # MUSTER_SERVICES and MUSTER_JOBS name the services and the oneshots that write to the directories.
 # MUSTER_EXCLUDES, if it is set, has the public paths of BackupExclude=.
 # Jobs that earlier versions have stored call this script, so none of that may change.
+# In place of a method, "verify" only verifies the repository, and "request-repair" with the
+# argument "keep" or "forget" makes the next backup repair it.
 #
 # A snapshot keeps the tag "draft" until it is known to be complete, and no restore takes a draft.
 
@@ -18,11 +20,52 @@ readonly RUN_ID
 readonly HOLD_UNIT=muster-hold-$RUN_ID.service
 # restic ends with this status if a file has vanished or cannot be read.
 readonly INCOMPLETE=3
+# timeout ends with this status, or with a greater one if it had to kill.
+readonly TIMED_OUT=124
 # Both restic and du take these options.
 EXCLUDES=()
 for excluded in ${MUSTER_EXCLUDES:-}; do
   EXCLUDES+=("--exclude=$excluded" "--exclude=$(private_path "$excluded")")
 done
+readonly REPAIR_REQUEST=/run/muster-backup-$UNIT.repair
+# This has the argument of "request-repair" during a repair.
+REPAIR=
+WORK=
+
+# Replaces the function of directories.sh, so that "musterctl status" gets the message too.
+fail() {
+  echo "$*" >&2
+  [[ -z $WORK ]] || echo "$*" >"$WORK/failure"
+  exit 1
+}
+
+machine_variable() {
+  sed -n "s/^$1=\"\(.*\)\"$/\1/p" /run/muster/machine.env 2>/dev/null || true
+}
+
+begin() {
+  [[ -z $(machine_variable MUSTER_TRIAL) ]] || fail 'this cluster is a trial, which writes no backups'
+  open_record "$UNIT"
+}
+
+# Takes the name under which a failure is recorded.
+begin_work() {
+  readonly FAILURE_FACT=$1
+  begin
+  WORK=$(mktemp -d /run/muster-backup.XXXXXX)
+  trap clean_up EXIT
+}
+
+clean_up() {
+  set +e
+  if [[ -e $WORK/failure ]]; then
+    mv "$WORK/failure" "$RECORD/$FAILURE_FACT"
+  else
+    rm -f "$RECORD/$FAILURE_FACT"
+  fi
+  rm -rf "$WORK"
+  remove_dump_service
+}
 
 # The units
 
@@ -111,6 +154,7 @@ dump_service_name() {
 remove_dump_service() {
   local service
   service=$(dump_service_name)
+  [[ -e /run/systemd/system/$service ]] || return 0
   systemctl stop "$service"
   systemctl reset-failed "$service" 2>/dev/null || true
   rm -f "/run/systemd/system/$service"
@@ -119,7 +163,6 @@ remove_dump_service() {
 run_dump_service() {
   local service status=0
   service=$(dump_service_name)
-  trap remove_dump_service EXIT
   {
     cat "/run/muster-data/$UNIT.dump"
     echo '[Service]'
@@ -143,26 +186,45 @@ is_on_another_disk() {
 has_cluster_backups() {
   local location=$1
   local -a query=(restic -r "$location" --no-lock snapshots --json --path /cluster.backup)
-  [[ $(timeout 60 "${query[@]}" 2>/dev/null) == *'"id"'* ]]
+  [[ $(timeout -k 2 30 "${query[@]}" 2>/dev/null) == *'"id"'* ]]
 }
 
 open_or_create_repository() {
-  local location open_error create_error
+  local location reason status=0 digest
   location=$(project_repository)
   use_unit_repository "$UNIT"
   if [[ $location != *:* ]] && ! is_on_another_disk "$location" "$@"; then
     fail "$location is no directory on another disk, so it would be lost with this machine:" \
       'mount that disk and create the directory, or use a remote repository'
   fi
-  if open_error=$(restic unlock 2>&1); then
-    return 0
+  reason=$(contact unlock) || status=$?
+  if ((status >= TIMED_OUT)) && ! says_no_repository "$reason"; then
+    fail "cannot open the repository: $reason"
+  elif ((status != 0)); then
+    create_repository "$location" "$reason"
   fi
-  if has_cluster_backups "$location"; then
+  # The results of verifications do not apply to another repository.
+  digest=$(b2sum <<<"$RESTIC_REPOSITORY")
+  if ((status != 0)) || [[ $(recorded location) != "$digest" ]]; then
+    rm -f "$RECORD/damaged" "$RECORD/verified-week"
+    ((status != 0)) || rm -f "$RECORD/vanished"
+    record location "$digest" || true
+  fi
+}
+
+# A new repository also replaces one that has vanished, because the data then have no other copy.
+create_repository() {
+  local location=$1 open_error=$2 create_error
+  if [[ $open_error != *'bucket does not exist'* ]] && has_cluster_backups "$location"; then
     fail 'the secret also opens the backups of the cluster, which give root:' \
       'use another repository and password'
   fi
-  if ! create_error=$(restic init 2>&1); then
+  if ! create_error=$(contact init); then
     fail "cannot open the repository: $open_error"$'\n'"cannot create it either: $create_error"
+  fi
+  if [[ -e $RECORD/backed-up ]]; then
+    record vanished
+    echo 'warning: the repository with the earlier snapshots is gone, so this is a new one' >&2
   fi
 }
 
@@ -175,60 +237,70 @@ series_id() {
   } | b2sum -l 32 | cut -c -8
 }
 
-# Returns restic's status. The draft's id is hidden, because it changes with the tags.
+# Returns 1 if the copy is incomplete. The draft's id is hidden, because it changes with the tags.
 save_draft() {
-  local tag=$1 time_limit=$2
-  local -a backup=(restic backup --host "$CLUSTER" --tag "draft,$tag" "${EXCLUDES[@]}")
+  local tag=$1 patience=$2 status=0
+  local -a options=(--host "$CLUSTER" --tag "draft,$tag" "${EXCLUDES[@]}")
   shift 2
-  if [[ $time_limit != unlimited ]]; then
-    backup=(timeout "$time_limit" "${backup[@]}")
-  fi
-  "${backup[@]}" "$@" | sed -u '/^snapshot .* saved$/d'
+  # The first copy of a repair must not rely on earlier snapshots.
+  [[ -z $REPAIR || $tag != $((RUN_ID + 1)) ]] || options+=(--force)
+  watched "$patience" backup "${options[@]}" "$@" | sed -u '/^snapshot .* saved$/d' || status=$?
+  ((status == 0 || status == INCOMPLETE)) || fail "the copy has failed: $(last_reason)"
+  ((status == 0))
 }
 
-expire_snapshots() {
-  local series=$1 json
-  local -a drafts
-  json=$(restic snapshots --json --host "$CLUSTER" --tag draft)
-  mapfile -t drafts < <(grep -oP '"id":"\K\w+' <<<"$json")
-  if ((${#drafts[@]} > 0)); then
-    restic forget -q "${drafts[@]}"
-  fi
-  restic forget -q --host "$CLUSTER" --tag "series=$series" \
-    --keep-within 2d --keep-daily 14 --keep-monthly 12 --prune
-}
-
-# Marks the draft with this tag as complete, and only then lets other snapshots expire.
-finish_backup() {
-  local series=$1 tag=$2 kib id
+# Prints the tags of a complete snapshot. `kib` includes the holes of sparse files, unlike `used`.
+final_tags() {
+  local series=$1 tag=$2 kib used restore
   shift 2
   kib=$(size_in_kib -c --apparent-size "${EXCLUDES[@]}" "$@" | tail -n 1)
-  restic tag -q --host "$CLUSTER" --tag "$tag" \
-    --set "series=$series,method=$METHOD,kib=$kib,run=$tag"
+  used=$(size_in_kib -c "${EXCLUDES[@]}" "$@" | tail -n 1)
+  restore=$(machine_variable MUSTER_RESTORE_ID)
+  printf %s "series=$series,method=$METHOD,kib=$kib,used=$used,run=$tag${restore:+,restore=$restore}"
+  if is_unchecked "$UNIT"; then
+    printf ,start=unchecked
+  fi
+}
+
+# Marks the draft with this tag as complete. Other snapshots expire only after the verification.
+finish_backup() {
+  local series=$1 tag=$2 tags json id
+  local -a drafts
+  tags=$(final_tags "$@")
+  must tag -q --host "$CLUSTER" --tag "$tag" --set "$tags"
+  json=$(must snapshots --json --host "$CLUSTER" --tag "run=$tag" --tag draft)
+  id=$(snapshot_ids "\"run=$tag\"" <<<"$json")
   # "restic tag" also ends with status 0 if it could not change the snapshot.
-  id=$(restic snapshots --json --tag "run=$tag" | grep -oP '"id":"\K\w{8}') ||
-    fail 'the snapshot could not be marked as complete'
-  expire_snapshots "$series"
+  [[ -n $id ]] || fail 'the snapshot could not be marked as complete'
+  record backed-up
+  mapfile -t drafts < <(snapshot_ids '"draft"' <<<"$json")
+  ((${#drafts[@]} == 0)) || must forget -q "${drafts[@]}"
+  if [[ -n $REPAIR ]]; then
+    finish_repair "$REPAIR"
+  else
+    verify_repository
+  fi
+  must forget -q --host "$CLUSTER" --tag "series=$series" \
+    --keep-within 2d --keep-daily 14 --keep-monthly 12 --prune
+  rm -f "$RECORD/attempts" "$RECORD/stops" "$RECORD/verify-error"
   if [[ $METHOD == live ]]; then
     echo 'The files were copied while they could change, so they may be inconsistent.'
   fi
-  echo "$UNIT is backed up as the snapshot $id."
+  echo "$UNIT is backed up as the snapshot ${id::8}."
 }
 
 # The methods
 
 back_up_live() {
-  local series=$1 attempt tag status
+  local series=$1 attempt
   shift
   for attempt in 1 2 3; do
-    tag=$((RUN_ID + attempt))
-    status=0
-    save_draft "$tag" unlimited "$@" || status=$?
-    ((status == INCOMPLETE)) || break
+    if save_draft $((RUN_ID + attempt)) "$PATIENCE" "$@"; then
+      finish_backup "$series" $((RUN_ID + attempt)) "$@"
+      return
+    fi
   done
-  ((status != INCOMPLETE)) || fail 'restic could not read all files'
-  ((status == 0)) || exit 1
-  finish_backup "$series" "$tag" "$@"
+  fail 'restic could not read all files'
 }
 
 back_up_with_dump() {
@@ -237,21 +309,22 @@ back_up_with_dump() {
 }
 
 back_up_stopped() {
-  local series=$1 tag=$((RUN_ID + 2)) status=0 before
+  local series=$1 tag=$((RUN_ID + 2)) is_complete=true before
   shift
   # This copy uploads most of the data, and so shortens the downtime.
-  save_draft $((RUN_ID + 1)) unlimited "$@" || (($? == INCOMPLETE)) || exit 1
+  save_draft $((RUN_ID + 1)) "$PATIENCE" "$@" || true
+  # This changes no snapshot. It fails before the downtime if another machine has left a lock.
+  must tag -q --tag "$RUN_ID" --add draft
+  count stops
   stop_units
   before=$(metadata_digest "$@")
-  save_draft "$tag" 30m "$@" || status=$?
-  if ((status != 0 && status != INCOMPLETE)); then
-    fail 'the copy has failed, or has taken more than 30 minutes'
-  fi
+  save_draft "$tag" 60 "$@" || is_complete=false
+  is_in_state "$HOLD_UNIT" start || fail 'the copy has taken more than 30 minutes'
   if [[ $(metadata_digest "$@") != "$before" ]]; then
     fail 'something has written to the data after the units stopped'
   fi
   systemctl stop "$HOLD_UNIT"
-  ((status == 0)) || fail 'restic could not read all files'
+  [[ $is_complete == true ]] || fail 'restic could not read all files'
   finish_backup "$series" "$tag" "$@"
 }
 
@@ -260,6 +333,12 @@ main() {
   local back_up=$1 directory path series has_data=false
   local -a paths=()
   shift
+  begin_work error
+  count attempts
+  if [[ -e $REPAIR_REQUEST ]]; then
+    REPAIR=$(<"$REPAIR_REQUEST")
+    rm "$REPAIR_REQUEST"
+  fi
   wait_for_running_jobs
   for directory in "$@"; do
     path=$(locate_data "$directory")
@@ -272,12 +351,28 @@ main() {
   fi
   series=$(series_id "${paths[@]}")
   open_or_create_repository "${paths[@]}"
+  [[ -z $REPAIR ]] || drop_unreadable_data
   "$back_up" "$series" "${paths[@]}"
+}
+
+# musterd asks for this only if the unit has had a good backup, perhaps on another machine.
+verify_only() {
+  begin_work verify-error
+  record backed-up
+  open_or_create_repository
+  verify_repository
+}
+
+request_repair() {
+  begin
+  echo "$1" >"$REPAIR_REQUEST"
 }
 
 case $METHOD in
   live) main back_up_live "$@" ;;
   dump) main back_up_with_dump "$@" ;;
   stopped) main back_up_stopped "$@" ;;
+  verify) verify_only ;;
+  request-repair) request_repair "$@" ;;
   *) fail "unknown method: $METHOD" ;;
 esac

@@ -1,19 +1,26 @@
+import record from './backup-record.sh';
 import directories from './directories.sh';
 import locks from './locks.sh';
+import markers from './markers.sh';
 import restic from './restic.sh';
 import restore from './restore.sh';
+import sftp from './sftp.sh';
+
+const parts = [directories, locks, markers, sftp, restic, record, restore];
 
 /** The bash script that runs on the machine of a restore. restore.sh describes its arguments. */
-export const dataRestoreScript = [directories, locks, restic, restore].join('\n');
+export const dataRestoreScript = parts.join('\n');
 
 export const dataRestoreSteps = [
   'lock',
   'snapshots',
+  'dump',
   'prepare',
   'download',
   'guard',
   'set-aside',
   'install',
+  'mark-started',
   'sync',
   'release',
   'discard',

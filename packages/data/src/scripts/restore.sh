@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The steps of `musterctl data restore`, which run as root on the machine that gets the data.
-# Needs directories.sh, locks.sh and restic.sh.
+# Needs the other files that restore-script.ts names.
 # Arguments: the attempt's id, the step, and directories unless the step's function says otherwise.
 #
 # A directory is restored into a work directory beside it, and installed by a rename. Only work
@@ -14,12 +14,13 @@ work_directory() {
 }
 
 remove_work_directories() {
-  local directory=$1 public private path work staged
+  local directory=$1 public private path work saved staged
   public=$(public_path "$directory")
   private=$(private_path "$directory")
   for path in "$public" "$private"; do
     work=$(work_directory "$path")
-    for staged in "$work/data" "$work$public" "$work$private"; do
+    saved=$(cat "$work/path-in-snapshot" 2>/dev/null || echo /data)
+    for staged in "$work/data" "$work$public" "$work$private" "$work$saved"; do
       if has_image "$staged"; then
         remove_mount_point "$staged"
       fi
@@ -52,19 +53,35 @@ exclusively() {
   "$@"
 }
 
+assert_repository_answers() {
+  local reason
+  if reason=$(contact --no-lock cat config); then
+    return 0
+  fi
+  says_no_repository "$reason" || fail "cannot open the repository: $reason"
+  fail "cannot open the repository, which the first backup creates: $reason"
+}
+
 step_snapshots() {
   local unit=$1
   use_unit_repository "$unit"
-  # With --json, restic's errors would be JSON too.
-  restic --no-lock cat config >/dev/null ||
-    fail 'cannot open the repository, which the first backup creates'
+  assert_repository_answers
   exec restic --no-lock snapshots --json
 }
 
-# Takes the total size in KiB before the directories.
+step_dump() {
+  local unit=$1 snapshot=$2 path=$3
+  use_unit_repository "$unit"
+  exec restic --no-lock dump -q "$snapshot" "$path"
+}
+
+# Takes the total size in KiB with and without the holes of sparse files, before the directories.
 step_prepare() {
-  local bytes=$(($1 * 1024)) directory
-  shift
+  local bytes=$(($1 * 1024)) sparse_bytes=$(($2 * 1024)) directory
+  shift 2
+  if restic_has restore --sparse; then
+    bytes=$sparse_bytes
+  fi
   make_root_only_directory /var/lib/private
   for directory in "$@"; do
     assert_plain_directory "$(public_path "$directory")"
@@ -77,14 +94,41 @@ step_prepare() {
   done
 }
 
+# With the extent "partial", unreadable files are no error, and each gets a line "damaged PATH".
+restore_files() {
+  local unit=$1 snapshot=$2 path=$3 target=$4 extent=$5 errors reporter status=0
+  local -a restore=(restore --verify --target "$target" --include "$path" "$snapshot")
+  if restic_has restore --sparse; then
+    restore+=(--sparse)
+  fi
+  # The reporter must not inherit the lock.
+  (report_size_forever "$target$path") 8>&- &
+  reporter=$!
+  errors=$(restic --no-lock "${restore[@]}" 2>&1 >/dev/null) || status=$?
+  kill "$reporter"
+  ((status != 0)) || return 0
+  if grep -qiE 'no space left|quota exceeded' <<<"$errors"; then
+    fail "there is no space left for $path: make room, or raise DiskMax="
+  fi
+  assert_repository_answers
+  request_verification "$unit"
+  # restic says this if it has skipped files, and has gone on to the end.
+  [[ $errors == *'Fatal: There were '* && -d $target$path ]] || fail "$errors"
+  if [[ $extent != partial ]]; then
+    fail "$errors"$'\n''Choose another --snapshot, or say --partial to take what is readable.'
+  fi
+  sed -nE 's/^ignoring error for (([^:]|:[^ ])*): .*/damaged \1/p' <<<"$errors" | sort -u
+}
+
 # Prints from time to time how many KiB have arrived. `bytes` is the size of DiskMax=, or 0.
 step_download() {
-  local unit=$1 snapshot=$2 path_in_snapshot=$3 directory=$4 bytes=$5
-  local work download present_bytes reporter
+  local unit=$1 snapshot=$2 path_in_snapshot=$3 directory=$4 bytes=$5 snapshot_bytes=$6 extent=$7
+  local work download present_bytes
   use_unit_repository "$unit"
   work=$(work_directory "$directory")
   download=$work$path_in_snapshot
   mkdir -m 700 "$work"
+  echo "$path_in_snapshot" >"$work/path-in-snapshot"
   present_bytes=$(image_bytes "$directory")
   if ((present_bytes > bytes)); then
     bytes=$present_bytes
@@ -93,12 +137,15 @@ step_download() {
     create_image "$download" "$bytes"
     mount_image "$download"
   fi
-  # The reporter must not inherit the lock.
-  (report_size_forever "$download") 8>&- &
-  reporter=$!
-  restic --no-lock restore --verify --target "$work" --include "$path_in_snapshot" "$snapshot" \
-    >/dev/null
-  kill "$reporter"
+  if ((bytes > 0 && snapshot_bytes > bytes * 3 / 4)) && ! restic_has restore --sparse; then
+    # This restic fills the holes of sparse files, which may then not fit into the image.
+    assert_room "$work" "$snapshot_bytes"
+    restore_files "$unit" "$snapshot" "$path_in_snapshot" "$work/filled" "$extent"
+    cp -aT --sparse=always "$work/filled$path_in_snapshot" "$download"
+    rm -rf "$work/filled"
+  else
+    restore_files "$unit" "$snapshot" "$path_in_snapshot" "$work" "$extent"
+  fi
   relocate "$download" "$work/data"
   sync -f "$work" "$work/data"
 }
@@ -159,11 +206,13 @@ step_discard() {
 case $STEP in
   lock) hold_machine_lock 45 'another restore or move with data is under way: wait for its end' ;;
   snapshots) step_snapshots "$@" ;;
+  dump) step_dump "$@" ;;
   prepare) exclusively step_prepare "$@" ;;
   download) exclusively step_download "$@" ;;
   guard) exclusively step_guard "$@" ;;
   set-aside) exclusively step_set_aside "$@" ;;
   install) exclusively step_install "$@" ;;
+  mark-started) mark_started "$@" ;;
   sync) sync ;;
   release) exclusively step_release "$@" ;;
   discard) exclusively step_discard "$@" ;;

@@ -127,8 +127,8 @@ describe('restore', () => {
   test('installs the download, and keeps the replaced data', () => {
     fakeProgram('restic', 'mkdir -p "$5$7" && printf %s "$RESTIC_REPOSITORY $8" >"$5$7/file"');
     write(`${db}/file`, 'old');
-    restore('prepare', '1', db);
-    restore('download', 'db.service', 'abcd', privateDb, db, '0');
+    restore('prepare', '1', '1', db);
+    restore('download', 'db.service', 'abcd', privateDb, db, '0', '1', 'whole');
     expect(restore('set-aside', db)).toBe(`${db}.replaced-r1\n`);
     restore('install', db);
     expect(read(`${db}/file`)).toBe('fake:backups/db.service abcd');
@@ -146,7 +146,7 @@ describe('restore', () => {
 
   test('measures the free space without the option -m, which the df of uutils lacks', () => {
     fakeProgram('df', '[[ $1 == -B1M ]] && printf "Avail\\n  600\\n"');
-    expect(() => restore('prepare', `${100 * 1024}`, db)).toThrow('lacks 12 MiB');
+    expect(() => restore('prepare', `${100 * 1024}`, `${100 * 1024}`, db)).toThrow('lacks 12 MiB');
   });
 });
 
@@ -157,7 +157,7 @@ describe('backup', () => {
       'restic',
       `echo "$*" >>/run/calls
       statuses=(- ${statuses.join(' ')})
-      if [[ $1 == snapshots ]]; then echo '[{"id":"0123456789"}]'; fi
+      if [[ $1 == snapshots ]]; then printf '[{"tags":["%s"],"id":"0123456789"}]' "$6"; fi
       if [[ $1 == backup ]]; then exit "\${statuses[$(grep -c ^backup /run/calls)]}"; fi`,
     );
     return run(backupScript, 'cluster', 'db.service', 'live', db, '/var/lib/none');

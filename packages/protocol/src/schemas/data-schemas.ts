@@ -60,6 +60,23 @@ export const dataRestorePlanResponse = Type.Object({
   restoreCommand: nullable(Type.String()),
 });
 
+const restoreOptions = {
+  source: Type.Optional(
+    Type.Object(
+      {
+        unit: Type.String({ pattern: '^\\w[\\w.@-]*\\.service$', maxLength: 255 }),
+        project: Type.String({ pattern: '^\\w[\\w.-]*$', maxLength: 255 }),
+      },
+      {
+        description: 'For a restore: the unit whose repository has the snapshot, if it is another.',
+      },
+    ),
+  ),
+  partial: Type.Optional(
+    Type.Boolean({ description: 'A restore goes on without the files that cannot be read.' }),
+  ),
+};
+
 const dataOperation = namedObject('DataOperation', {
   unit: Type.String(),
   kind: enumOf(dataOperationKinds),
@@ -69,6 +86,7 @@ const dataOperation = namedObject('DataOperation', {
   from: nullableString('The machine that a move takes the data from.'),
   to: machine,
   snapshot: nullableString('The snapshot of a restore, or `empty`.'),
+  ...restoreOptions,
   phase: enumOf(dataOperationPhases, {
     description: 'It can be canceled in `copying`, and a move also in `stopped`.',
   }),
@@ -100,6 +118,7 @@ export const dataOperationRequest = namedRequest('DataOperationRequest', {
       fault: () => 'must be the full id of a snapshot, or "empty"',
     }),
   ),
+  ...restoreOptions,
   timeoutMs: optionalUint('Limits each wait for units, but not the copying.'),
 });
 

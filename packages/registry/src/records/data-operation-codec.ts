@@ -12,6 +12,8 @@ export const { encode: encodeDataOperation, parse: parseDataOperation } = namedC
   from: field.optional(field.text),
   to: field.text,
   snapshot: field.optional(field.text),
+  source: field.optional(field.object({ unit: field.text, project: field.text })),
+  isPartial: field.trueOrAbsent,
   phase: field.oneOf(dataOperationPhases),
   units: field.texts,
   launched: field.texts,

@@ -93,6 +93,7 @@ export class Disk {
         this.#install(this.#downloaded);
         this.#downloaded = null;
       },
+      'mark-started': () => '',
       sync: () => (this.#isDumpUnsynced = false),
       discard: () => (this.#downloaded = null),
     };

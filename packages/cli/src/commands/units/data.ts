@@ -1,14 +1,17 @@
 import { unitNameOf } from '@muster/project-files';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { backupSecretOf, backupUnitsOf, escapeControls } from '@muster/core';
+import { backupSecretOf, backupUnitsOf, dataScriptDirectory, escapeControls } from '@muster/core';
+import { chooseSnapshot, dataRestoreScript, isOwnSnapshot } from '@muster/data';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { assertFreshResponse } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
-import { listSnapshots } from '../../data-operations/list-snapshots.ts';
+import { clusterIdentity, listSnapshots } from '../../data-operations/list-snapshots.ts';
+import type { RepositoryAccess } from '../../data-operations/list-snapshots.ts';
 import { cancelOperation, listOperations } from '../../data-operations/manage-operations.ts';
 import { restoreData } from '../../data-operations/restore-data.ts';
+import { pathInSnapshot } from '../../data-operations/snapshot-path.ts';
 import { dataBackupText } from '../../output/backup-lines.ts';
 import type { DataBackup } from '../../output/backup-lines.ts';
 import { yesOption } from '../../output/confirm.ts';
@@ -20,14 +23,29 @@ import { formatTable } from '../../output/table.ts';
 import { formatLocalDateTime } from '../../output/time-text.ts';
 import { runInUnit } from './run.ts';
 
-interface RestoreOptions extends ConfirmOptions {
-  readonly to?: string;
+interface SnapshotOptions {
+  readonly from?: string;
   readonly snapshot?: string;
+}
+
+interface ListOptions extends OutputOptions, SnapshotOptions {
+  readonly legend?: boolean;
+}
+
+interface RestoreOptions extends ConfirmOptions, SnapshotOptions {
+  readonly to?: string;
+  readonly partial?: true;
   readonly empty?: boolean;
   readonly timeout?: number;
 }
 
 const unitHelp = 'a unit with Backup=, one that shares its backup, or a project with one backup';
+const fromOption = (): Option =>
+  new Option('--from <unit>', 'take the snapshots of another unit, a former name, or PROJECT/UNIT');
+const snapshotOption = (): Option =>
+  new Option('--snapshot <id>', "the snapshot (default: this cluster's latest)").argParser(
+    parseSnapshotId,
+  );
 
 export function defineDataVerb(data: Command, context: CommandContext): void {
   data.description('back up and restore the data of units');
@@ -35,9 +53,11 @@ export function defineDataVerb(data: Command, context: CommandContext): void {
     .command('list', { isDefault: true })
     .description('list the units with Backup=, or the snapshots of one')
     .argument('[unit]', unitHelp)
+    .addOption(fromOption())
+    .option('--no-legend', 'leave out the header')
     .addOption(textFormatOption())
-    .action((unit: string | undefined, options: OutputOptions) =>
-      unit === undefined ? listUnits(context) : showSnapshots(context, unit, options),
+    .action((unit: string | undefined, options: ListOptions) =>
+      unit === undefined ? listUnits(context, options) : showSnapshots(context, unit, options),
     );
   data
     .command('backup')
@@ -52,26 +72,65 @@ export function defineDataVerb(data: Command, context: CommandContext): void {
     .description("replace a unit's data with a snapshot, on any machine")
     .argument('<unit>', unitHelp)
     .option('--to <machine>', machineArgHelp)
-    .option('--snapshot <id>', "the snapshot (default: this cluster's latest)", parseSnapshotId)
-    .addOption(new Option('--empty', 'start the unit without data').conflicts('snapshot'))
+    .addOption(snapshotOption())
+    .addOption(fromOption())
+    .option('--partial', 'take what is readable of a damaged snapshot')
+    .addOption(
+      new Option('--empty', 'start the unit without data').conflicts([
+        'snapshot',
+        'from',
+        'partial',
+      ]),
+    )
     .addOption(yesOption())
     .action((unit: string, _: unknown, verb: Command) =>
       restore(context, unit, verb.optsWithGlobals<RestoreOptions>()),
     );
+  defineRepositoryVerbs(data, context);
   defineOperationVerbs(data, context);
 }
 
-/** `data NAME` is short for `data list NAME`, and stays so for backups named `status` or `cancel`. */
+function defineRepositoryVerbs(data: Command, context: CommandContext): void {
+  data
+    .command('get')
+    .description('print one file of a snapshot, or a folder as a tar archive')
+    .argument('[unit]', unitHelp)
+    .argument('[path]', "its path on the machine, or in the unit's only directory")
+    .addOption(snapshotOption())
+    .addOption(fromOption())
+    .addOption(textFormatOption().hideHelp())
+    .action(async (unit: string | undefined, path: string | undefined, options: ListOptions) => {
+      if (unit !== undefined && path !== undefined) return getFile(context, unit, path, options);
+      if (unit === undefined && (await namesBackup(context, 'get')))
+        return showSnapshots(context, 'get', options);
+      throw new UsageError('name a unit and a file, as in: musterctl data get wiki-db wiki.db');
+    });
+  data
+    .command('repair')
+    .description("verify and repair a unit's repository, and take a new snapshot")
+    .argument('[unit]', unitHelp)
+    .option('--forget', 'remove the snapshots that have lost data')
+    .addOption(textFormatOption().hideHelp())
+    .action(async (unit: string | undefined, options: OutputOptions, verb: Command) => {
+      if (unit !== undefined) return repair(context, unit, verb.optsWithGlobals());
+      if (await namesBackup(context, 'repair')) return showSnapshots(context, 'repair', options);
+      throw new UsageError('name a unit that "musterctl data list" lists');
+    });
+}
+
+/** `data NAME` is short for `data list NAME`, and stays so for backups named like a later subcommand. */
+async function namesBackup({ connect }: CommandContext, word: string): Promise<boolean> {
+  return backupNamed(await connect().dataBackups(), word) !== undefined;
+}
+
 function defineOperationVerbs(data: Command, context: CommandContext): void {
-  const namesBackup = async (word: string): Promise<boolean> =>
-    backupNamed(await context.connect().dataBackups(), word) !== undefined;
   data
     .command('status')
     .description('show the latest moves with data and restores')
     .option('--operations', 'show them even if a unit or project with Backup= is named "status"')
     .addOption(textFormatOption())
     .action(async (options: OutputOptions & { readonly operations?: boolean }) =>
-      !options.operations && (await namesBackup('status'))
+      !options.operations && (await namesBackup(context, 'status'))
         ? showSnapshots(context, 'status', options)
         : listOperations(context),
     );
@@ -84,7 +143,7 @@ function defineOperationVerbs(data: Command, context: CommandContext): void {
     .action(async (unit: string | undefined, options: OutputOptions, verb: Command) => {
       if (unit !== undefined)
         return cancelOperation(context, unitNameOf(unit), verb.optsWithGlobals());
-      if (await namesBackup('cancel')) return showSnapshots(context, 'cancel', options);
+      if (await namesBackup(context, 'cancel')) return showSnapshots(context, 'cancel', options);
       throw new UsageError('name a unit that "musterctl data status" lists');
     });
 }
@@ -113,45 +172,129 @@ async function findBackup(
   const found = backupNamed(await connect().dataBackups(), argument);
   if (found === undefined)
     throw new CommandFailedError(`there is no unit ${name} with Backup=: see musterctl data list`);
-  const secret = backupSecretOf(found.project ?? '');
-  const { credentials } = await connect().credentials();
-  if (needsSecret && !credentials.some((each) => each.name === secret))
-    throw new CommandFailedError(
-      `the repository is unknown: musterctl credential set ${secret} FILE`,
-    );
+  if (needsSecret) await assertHasSecret(connect, found.project);
   return found;
 }
 
-async function listUnits(context: CommandContext): Promise<void> {
+async function assertHasSecret(connect: CommandContext['connect'], project: string | null) {
+  const secret = backupSecretOf(project ?? '');
+  const { credentials } = await connect().credentials();
+  if (!credentials.some((each) => each.name === secret))
+    throw new CommandFailedError(
+      `the repository is unknown: musterctl credential set ${secret} FILE`,
+    );
+}
+
+/** A name in `from` that has no backup now is taken for a former unit of the same project. */
+async function findRepository(
+  context: CommandContext,
+  argument: string,
+  from: string | undefined,
+): Promise<RepositoryAccess> {
+  const backup = await findBackup(context, argument, from === undefined);
+  if (from === undefined) return { backup };
+  const [, project, name] = /^(?:(\w[\w.-]*)\/)?(\w[\w.@-]*)$/.exec(from) ?? [];
+  if (name === undefined) throw new UsageError('--from takes UNIT or PROJECT/UNIT');
+  // A former name may also be that of the unit's project, or of a unit that shares its backup now.
+  const others = (await context.connect().dataBackups()).filter(({ unit }) => unit !== backup.unit);
+  const other = project === undefined ? backupNamed(others, name) : undefined;
+  const source = {
+    unit: other?.unit ?? unitNameOf(name),
+    project: project ?? (other ?? backup).project ?? '',
+  };
+  await assertHasSecret(context.connect, source.project);
+  return { backup, source };
+}
+
+async function listUnits(context: CommandContext, { from, legend }: ListOptions): Promise<void> {
+  if (from !== undefined) throw new UsageError('--from needs the unit that would get the data');
   const backups = await context.connect().dataBackups();
   const rows = backups.map((each) =>
     [each.unit, each.calendar, each.method, dataBackupText(each, Date.now())].map(escapeControls),
   );
   const header = ['UNIT', 'SCHEDULE', 'METHOD', 'STATE'];
-  await context.printResult(backups, () => formatTable(header, rows, false));
+  await context.printResult(backups, () =>
+    formatTable(legend === false ? null : header, rows, false),
+  );
   assertFreshResponse(context);
 }
 
-async function showSnapshots(context: CommandContext, unit: string, { output }: OutputOptions) {
+async function showSnapshots(context: CommandContext, unit: string, options: ListOptions) {
+  const { output, from, legend } = options;
   const { terminal } = context;
-  const snapshots = await listSnapshots(context, await findBackup(context, unit));
+  const snapshots = await listSnapshots(context, await findRepository(context, unit, from));
   if (output !== 'text') return printData(terminal, output, snapshots);
-  const own = (await context.connect().cluster()).id;
-  const rows = snapshots.map(({ id, at, bytes, method, series, cluster }) => [
-    id.slice(0, 8),
-    formatLocalDateTime(at),
-    formatByteSize(bytes),
-    ...[method, series, cluster === own ? 'this' : cluster.slice(0, 8)].map(escapeControls),
-  ]);
+  const own = await clusterIdentity(context);
+  const rows = snapshots.map((each) => {
+    const { id, at, bytes, method, series, cluster, isPartial } = each;
+    const other = cluster === own.cluster ? 'copy' : cluster.slice(0, 8);
+    return [
+      id.slice(0, 8),
+      formatLocalDateTime(at),
+      formatByteSize(bytes),
+      isPartial ? `${method},partial` : method,
+      series,
+      isOwnSnapshot(each, own) ? 'this' : other,
+    ].map(escapeControls);
+  });
   const head = ['ID', 'TIME', 'SIZE', 'METHOD', 'SERIES', 'CLUSTER'];
-  terminal.print(formatTable(head, rows, false).join('\n'));
+  terminal.print(formatTable(legend === false ? null : head, rows, false).join('\n'));
 }
 
 async function restore(context: CommandContext, unit: string, options: RestoreOptions) {
-  const { to, empty = false } = options;
-  const backup = await findBackup(context, unit, !empty);
+  const { to, empty = false, partial: isPartial } = options;
+  const access = empty
+    ? { backup: await findBackup(context, unit, false) }
+    : await findRepository(context, unit, options.from);
   const machine = to === undefined ? undefined : await findMachine(context.connect(), to);
   const snapshot = empty ? 'empty' : options.snapshot;
-  const hostname = await restoreData(context, { ...options, backup, machine, snapshot });
-  context.terminal.print(`${backup.unit} is ${empty ? 'empty' : 'restored'} on ${hostname}.`);
+  const hostname = await restoreData(context, {
+    ...options,
+    ...access,
+    machine,
+    snapshot,
+    isPartial,
+  });
+  context.terminal.print(
+    `${access.backup.unit} is ${empty ? 'empty' : 'restored'} on ${hostname}.`,
+  );
+}
+
+async function getFile(
+  context: CommandContext,
+  name: string,
+  path: string,
+  options: SnapshotOptions,
+) {
+  const access = await findRepository(context, name, options.from);
+  const { unit } = access.source ?? access.backup;
+  const own = await clusterIdentity(context);
+  await listSnapshots(context, access, async (place, snapshots) => {
+    const { id, at, paths, isPartial } = chooseSnapshot(snapshots, {
+      unit,
+      id: options.snapshot,
+      ...own,
+    });
+    const step = ['dump', unit, id, pathInSnapshot(paths, path)];
+    context.terminal.printError(
+      `The snapshot is ${id.slice(0, 8)} from ${formatLocalDateTime(at)}.`,
+    );
+    if (isPartial) context.terminal.printError('warning: it has lost data, perhaps of this file');
+    const words = ['bash', '-c', dataRestoreScript, 'muster', 'get', ...step];
+    await runInUnit(context, place.unit, words, { machine: place.machine, tty: false });
+  });
+}
+
+/** The backup's job does the repair, so that it goes on without musterctl. */
+async function repair(
+  context: CommandContext,
+  name: string,
+  options: { readonly forget?: boolean; readonly timeout?: number },
+) {
+  const { unit } = await findBackup(context, name);
+  const { job } = backupUnitsOf(unit);
+  const script = ['bash', `${dataScriptDirectory}/backup`, '-', unit];
+  const request = [...script, 'request-repair', options.forget ? 'forget' : 'keep'];
+  await runInUnit(context, job, request, { tty: false });
+  await runInUnit(context, job, [], { ...options, tty: false });
 }

@@ -1,0 +1,61 @@
+# shellcheck shell=bash
+# Runs restic, and ends it when it makes no progress. By itself, it retries for 15 minutes, and waits
+# for a hanging SFTP server for ever. Needs restic.sh, and a temporary directory in $WORK.
+
+# restic may make no progress for this many seconds, unless units are stopped.
+readonly PATIENCE=300
+
+# Prints a text that changes as long as restic gets on.
+progress_of() {
+  local pid=$1 read written
+  sed -nE 's/ ETA .*//; s/^\[[0-9:]+\]//p' "$WORK/output" | tail -n 1
+  # That line stands still during a slow upload, so traffic counts too, except for that of retries.
+  if [[ $(tail -n 1 "$WORK/errors") != *retrying* ]]; then
+    { read -r _ read && read -r _ written; } <"/proc/$pid/io" || return 0
+    echo $(((read + written) / 262144))
+  fi
+}
+
+kill_when_stalled() {
+  local pid=$1 limit=$2 idle=0 before='' now
+  while sleep 2 && kill -0 "$pid"; do
+    now=$(progress_of "$pid")
+    [[ $now == "$before" ]] || idle=0
+    before=$now
+    idle=$((idle + 2))
+    if ((idle >= limit)); then
+      echo "restic has made no progress for $limit s." >"$WORK/stalled"
+      kill -KILL "$pid"
+    fi
+  done
+}
+
+exec_watched() {
+  local limit=$1 pid=$BASHPID
+  shift
+  # Neither process may keep the job's lock, nor the watchdog a pipe.
+  exec 3>&- 7>&-
+  (
+    exec &>/dev/null
+    kill_when_stalled "$pid" "$limit"
+  ) &
+  exec restic "$@"
+}
+
+# Takes the limit in seconds and restic's arguments, and returns its status.
+watched() {
+  : >"$WORK/stalled"
+  {
+    { exec_watched "$@" | sed -u "w $WORK/output"; } 2>&1 >&3 | sed -u "w $WORK/errors" >&2
+  } 3>&1
+}
+
+# Prints why the last call of `watched` has failed.
+last_reason() {
+  cat "$WORK/stalled" <(reason_in <"$WORK/errors") | paste -sd ' '
+}
+
+# Runs restic, and fails with its reason.
+must() {
+  watched "$PATIENCE" "$@" || fail "restic $1 has failed: $(last_reason)"
+}
