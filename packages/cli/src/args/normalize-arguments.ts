@@ -273,6 +273,8 @@ export function expandVerbPrefix(command: Command, word: string): string {
     .filter((name) => name.startsWith(word) && (word !== 'set' || name !== 'setup'))
     .sort();
   if (found.length === 0 || word === '') return word;
+  // `data repair` came later than `data restore`.
+  if (found.join() === 'repair,restore') return 'restore';
   const older = found.filter((name) => !latestVerbs.has(name));
   const first = older.filter((name) => !laterVerbs.has(name));
   const [only, ...others] = [first, older].find(({ length }) => length > 0) ?? found;

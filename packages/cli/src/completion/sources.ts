@@ -43,6 +43,9 @@ const machines = machinesThat(() => true);
 const valueSources: Readonly<Record<string, CompletionSource>> = {
   '--machine': machines,
   'data restore --to': machines,
+  'data restore --from': units(isPinned),
+  'data list --from': units(isPinned),
+  'data get --from': units(isPinned),
   '--project': projects,
   '--as-deployer': projects,
   '--unit': units(isPlaced),
@@ -107,6 +110,8 @@ export const operandCompletionSources: Readonly<
   move: [[units((unit) => isPlaced(unit) || isPinned(unit))], [machines]],
   'data list': [[units(isPinned)]],
   'data cancel': [[units(isPinned)]],
+  'data get': [[units(isPinned)]],
+  'data repair': [[units(isPinned)]],
   'data backup': [[units(isPinned)]],
   'data restore': [[units(isPinned)]],
   reboot: [[machines]],

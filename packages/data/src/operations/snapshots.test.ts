@@ -1,4 +1,5 @@
-import { chooseSnapshot, parseSnapshots } from './snapshots.ts';
+import type { DataRestorePlanBody } from '@muster/protocol';
+import { chooseSnapshot, matchSnapshot, parseSnapshots } from './snapshots.ts';
 
 const tags = ['series=1', 'method=dump', 'kib=2'];
 const snapshots = parseSnapshots(
@@ -24,4 +25,47 @@ test("another cluster's snapshot has to be named", () => {
 
 test.each(['aa', 'cc04'])('the ambiguous or incomplete snapshot %s is refused', (id) => {
   expect(() => choose(id)).toThrow('no single snapshot');
+});
+
+test.each(['repaired', 'start=unchecked', 'restore=other'])(
+  'a newer snapshot with the tag %s is not the default',
+  (tag) => {
+    const newer = {
+      id: 'ee06',
+      time: '2027-02-01',
+      hostname: 'own',
+      tags: ['series=2', ...tags, tag],
+    };
+    const all = [...snapshots, ...parseSnapshots(JSON.stringify([newer]))];
+    const wish = { unit: 'db.service', cluster: 'own' };
+    expect(chooseSnapshot(all, { ...wish, id: undefined }).id).toBe('aa02');
+    expect(chooseSnapshot(all, { ...wish, id: 'ee' }).id).toBe('ee06');
+  },
+);
+
+describe("another unit's directories", () => {
+  function match(saved: string[], own: string[]): string[] {
+    const inLib = (name: string): string => `/var/lib/${name}`;
+    const units = { units: [], launched: [], loaded: [], sticky: [] };
+    const data = { directories: own.map(inLib), omitted: [], images: [], restoreCommand: 'load' };
+    const plan: DataRestorePlanBody = { machine: 'a', from: null, ...units, ...data };
+    const wish = {
+      unit: 'test-wiki-db.service',
+      source: { unit: 'wiki-db.service', project: 'wiki' },
+    };
+    const { directories } = matchSnapshot({ ...choose(), paths: saved.map(inLib) }, plan, wish);
+    return directories.map(({ path }) => path.replace('/var/lib/', ''));
+  }
+  const volume = (name: string): string => `containers/storage/volumes/${name}/_data`;
+
+  test('are matched by the prefix of the environment', () => {
+    expect(match(['private/b', volume('a'), 'same'], [volume('test-a'), 'same', 'test-b'])).toEqual(
+      ['private/test-b', volume('test-a'), 'same'],
+    );
+  });
+
+  test('need similar names only if there are several', () => {
+    expect(match(['a'], ['x'])).toEqual(['x']);
+    expect(() => match(['a', 'b'], ['x', 'y'])).toThrow('but the units use');
+  });
 });

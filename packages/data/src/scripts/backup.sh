@@ -239,12 +239,12 @@ series_id() {
 
 # Returns 1 if the copy is incomplete. The draft's id is hidden, because it changes with the tags.
 save_draft() {
-  local tag=$1 patience=$2 status=0
+  local tag=$1 limit=$2 status=0
   local -a options=(--host "$CLUSTER" --tag "draft,$tag" "${EXCLUDES[@]}")
   shift 2
   # The first copy of a repair must not rely on earlier snapshots.
   [[ -z $REPAIR || $tag != $((RUN_ID + 1)) ]] || options+=(--force)
-  watched "$patience" backup "${options[@]}" "$@" | sed -u '/^snapshot .* saved$/d' || status=$?
+  watched "$limit" backup "${options[@]}" "$@" | sed -u '/^snapshot .* saved$/d' || status=$?
   ((status == 0 || status == INCOMPLETE)) || fail "the copy has failed: $(last_reason)"
   ((status == 0))
 }
@@ -333,6 +333,8 @@ main() {
   local back_up=$1 directory path series has_data=false
   local -a paths=()
   shift
+  [[ ! -e $MARKER_DIRECTORY/$UNIT.waiting ]] ||
+    fail "$UNIT waits for musterctl data restore, so its data are incomplete"
   begin_work error
   count attempts
   if [[ -e $REPAIR_REQUEST ]]; then

@@ -1,8 +1,10 @@
-// needs: unshare rsync
+// needs: unshare rsync restic
 import { spawnSync } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
+import { parseSnapshots } from '../operations/snapshots.ts';
 import { backupScript } from './backup-script.ts';
 import { diskImageScript } from './disk-image-script.ts';
 import { dataMoveScript } from './move-script.ts';
@@ -11,9 +13,11 @@ import { dataRestoreScript } from './restore-script.ts';
 import type { DataRestoreStep } from './restore-script.ts';
 
 const db = '/var/lib/db';
+const record = '/var/lib/.muster-backups/db.service';
 const privateDb = '/var/lib/private/db';
 /** The scripts see this directory's var/lib, run and machine ID, and prefer the programs in bin. */
 let root: string;
+let variables: Record<string, string>;
 
 const read = (path: string): string => fs.readFileSync(join(root, path), 'utf8');
 const list = (path: string): string[] => fs.readdirSync(join(root, path));
@@ -28,6 +32,7 @@ function write(path: string, text: string): void {
 /** Returns the script's output. @throws {Error} with its error output */
 function run(script: string, ...args: string[]): string {
   const enter = `mount --bind var/lib /var/lib
+    mount --bind var/cache /var/cache
     mount --bind run /run
     mount --bind machine-id /etc/machine-id
     exec bash -c "$@"`;
@@ -43,6 +48,7 @@ function run(script: string, ...args: string[]): string {
         RESTIC_PASSWORD: 'secret',
         MUSTER_SERVICES: '',
         MUSTER_JOBS: '',
+        ...variables,
       },
     },
   );
@@ -52,7 +58,9 @@ function run(script: string, ...args: string[]): string {
 
 beforeEach(() => {
   root = fs.mkdtempSync(join(tmpdir(), 'muster-test-data-'));
-  for (const path of ['var/lib', 'run']) fs.mkdirSync(join(root, path), { recursive: true });
+  variables = {};
+  for (const path of ['var/lib', 'var/cache', 'run'])
+    fs.mkdirSync(join(root, path), { recursive: true });
   write('/machine-id', 'a'.repeat(32));
   // The real one would wait for everything that other tests have written.
   fakeProgram('sync', 'true');
@@ -136,6 +144,22 @@ describe('restore', () => {
     expect(list('/var/lib')).toEqual(['db', 'db.replaced-r1', 'private']);
   });
 
+  test.each([
+    ['b2:bucket', 'b2:bucket:/db.service'],
+    ['b2:bucket:path', 'b2:bucket:path/db.service'],
+    ['sftp:new:', 'sftp:new:db.service'],
+    ['sftp:old:', 'sftp:old:/db.service'],
+    ['sftp:new:/', 'sftp:new:/db.service'],
+  ])('the repository in %s is %s', (location, expected) => {
+    variables = { RESTIC_REPOSITORY: location };
+    fakeProgram(
+      'restic',
+      `if [[ $2 == sftp:new:/* ]]; then echo 'Lstat: file does not exist' >&2; exit 1; fi
+      printf %s "$RESTIC_REPOSITORY"`,
+    );
+    expect(restore('snapshots', 'db.service')).toBe(expected);
+  });
+
   test('keeps the replaced data of a volume outside it', () => {
     const storage = '/var/lib/containers/storage';
     write(`${storage}/volumes/db/_data/file`, 'old');
@@ -178,10 +202,129 @@ describe('backup', () => {
     expect(read('/run/calls').match(/^\w+/gm)).toEqual(['unlock', ...statuses.map(() => 'backup')]);
   });
 
+  test.each([
+    [0, /^check .*db.service$/m],
+    [1, /^check .* --read-data-subset=[1-4]\/4$/m],
+    [2, /^check .* --read-data$/m],
+  ])('reads the data that are due after %d weeks', (weeks, call) => {
+    write(`${db}/file`, 'data');
+    backUp(0);
+    write(`${record}/verified-week`, `${Number(read(`${record}/verified-week`)) - weeks}`);
+    write('/run/calls', '');
+    backUp(0);
+    expect(read('/run/calls')).toMatch(call);
+  });
+
+  test('ends a restic that only retries, and records its reason', () => {
+    write(`${db}/file`, 'data');
+    fakeProgram('sleep', 'true');
+    fakeProgram(
+      'restic',
+      `[[ $1 == backup ]] || exit 0
+      echo 'Save returned error, retrying after 1s: connection refused' >&2
+      exec cat /dev/zero >/dev/null`,
+    );
+    expect(() => run(backupScript, 'cluster', 'db.service', 'live', db)).toThrow('no progress');
+    expect(read(`${record}/error`)).toMatch(/no progress.*connection refused\n$/);
+  });
+
+  test('an outage during the verification is not taken for damage', () => {
+    fakeProgram(
+      'restic',
+      `[[ $1 != unlock ]] || exit 0
+      if [[ $1 == check ]]; then echo 'repository contains errors'; else echo refused; fi >&2
+      exit 1`,
+    );
+    expect(() => run(backupScript, '-', 'db.service', 'verify')).toThrow('repository: refused');
+    expect(list(record)).toEqual(['backed-up', 'location', 'verify-error']);
+  });
+
+  test('tags the snapshots of a restored cluster, and writes none in a trial', () => {
+    write(`${db}/file`, 'data');
+    write('/run/muster/machine.env', 'MUSTER_RESTORE_ID="r1"\n');
+    backUp(0);
+    expect(read('/run/calls')).toContain(',restore=r1\n');
+    write('/run/muster/machine.env', 'MUSTER_TRIAL="yes"\n');
+    expect(() => backUp(0)).toThrow('is a trial');
+  });
+
   test('refuses an empty directory', () => {
     fs.mkdirSync(join(root, db));
     expect(() => backUp(0)).toThrow('has no data on this machine');
   });
+});
+
+describe('with the real restic [nightly]', () => {
+  let storage: string;
+  const job = (...args: string[]): string => run(backupScript, 'cluster', 'db.service', ...args);
+  const restore = (...args: string[]): string => run(dataRestoreScript, 'r1', ...args);
+  const snapshots = () => parseSnapshots(restore('snapshots', 'db.service'));
+  const photo = randomBytes(200_000).toString('hex');
+
+  function repair(mode = 'keep'): string {
+    job('request-repair', mode);
+    return job('live', db);
+  }
+
+  function download(extent: string): string {
+    restore('prepare', '1', '1', db);
+    return restore('download', 'db.service', snapshots()[0]?.id ?? '', db, db, '0', '1', extent);
+  }
+
+  function packOfPhoto(): string {
+    const names = fs.readdirSync(storage, { recursive: true, encoding: 'utf8' });
+    const files = names.map((name) => join(storage, name));
+    return files.find((file) => fs.statSync(file).size > 100_000) ?? '';
+  }
+
+  beforeEach(() => {
+    storage = fs.mkdtempSync('/dev/shm/muster-test-');
+    variables = { RESTIC_REPOSITORY: storage, MUSTER_EXCLUDES: `${db}/live` };
+    write(`${db}/photo`, photo);
+    write(`${db}/note`, 'intact');
+    write(`${db}/live/table`, photo);
+    job('live', db);
+  }, 120_000);
+  afterEach(() => fs.rmSync(storage, { recursive: true }));
+
+  test('changed bytes spare the other files, and fail each backup until a repair', () => {
+    const pack = packOfPhoto();
+    fs.chmodSync(pack, 0o600);
+    fs.writeFileSync(pack, fs.readFileSync(pack).fill(0, 5000, 5004));
+    expect(() => download('whole')).toThrow('say --partial');
+    expect(download('partial')).toContain(`damaged ${db}/photo\n`);
+    expect(list('/var/lib/.muster-restore-db/data')).toEqual(['note']);
+    expect(() => job('verify')).toThrow('is damaged');
+    expect(() => job('live', db)).toThrow('is damaged');
+    try {
+      repair();
+    } catch (error) {
+      // An old restic leaves this step to the user.
+      if (!String(error).includes(`repeat the repair: ${basename(pack)}`)) throw error;
+      fs.rmSync(pack);
+      repair();
+    }
+    expect(list(record)).toEqual(['backed-up', 'location', 'verified-week']);
+    download('whole');
+    expect(read('/var/lib/.muster-restore-db/data/photo')).toBe(photo);
+  }, 300_000);
+
+  test('a repair forgets only the snapshots that it cannot heal', () => {
+    const [broken] = snapshots();
+    expect(broken?.bytes).toBeLessThan(photo.length * 1.5);
+    fs.rmSync(packOfPhoto());
+    fs.rmSync(join(root, db, 'photo'));
+    expect(() => job('live', db)).toThrow('is damaged');
+    expect(repair('forget')).toContain(`lost data: ${broken?.id.slice(0, 8)}\n`);
+    expect(snapshots()).toHaveLength(2);
+  }, 300_000);
+
+  test('a vanished repository is replaced, and stays on record', () => {
+    fs.rmSync(join(storage, 'db.service'), { recursive: true });
+    job('live', db);
+    job('verify');
+    expect(list(record)).toContain('vanished');
+  }, 300_000);
 });
 
 test('no disk image is created under a running unit, or over data', () => {

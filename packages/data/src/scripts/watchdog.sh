@@ -18,11 +18,11 @@ progress_of() {
 
 kill_when_stalled() {
   local pid=$1 limit=$2 idle=0 before='' now
-  while sleep 2 && kill -0 "$pid"; do
+  while sleep 5 && kill -0 "$pid"; do
     now=$(progress_of "$pid")
     [[ $now == "$before" ]] || idle=0
     before=$now
-    idle=$((idle + 2))
+    idle=$((idle + 5))
     if ((idle >= limit)); then
       echo "restic has made no progress for $limit s." >"$WORK/stalled"
       kill -KILL "$pid"
@@ -34,7 +34,7 @@ exec_watched() {
   local limit=$1 pid=$BASHPID
   shift
   # Neither process may keep the job's lock, nor the watchdog a pipe.
-  exec 3>&- 7>&-
+  exec 3>&- 4>&- 7>&-
   (
     exec &>/dev/null
     kill_when_stalled "$pid" "$limit"
@@ -45,8 +45,10 @@ exec_watched() {
 # Takes the limit in seconds and restic's arguments, and returns its status.
 watched() {
   : >"$WORK/stalled"
+  # Both streams are passed on and saved. Only bash's own message about a kill is dropped.
   {
-    { exec_watched "$@" | sed -u "w $WORK/output"; } 2>&1 >&3 | sed -u "w $WORK/errors" >&2
+    { exec_watched "$@" 2>&4 | sed -u "w $WORK/output"; } 4>&1 >&3 2>/dev/null |
+      sed -u "w $WORK/errors" >&2
   } 3>&1
 }
 
