@@ -60,7 +60,7 @@ beforeAll(async () => {
       '',
     ].join('\n'),
   });
-  await ctl('apply shop');
+  await ctl('apply --yes shop');
 });
 afterAll(() => lab.down());
 
@@ -87,7 +87,7 @@ test('awkward values reach a running service and container unchanged, and no log
 
 test('an environment has its own variables, and a bad first one is rolled back', async () => {
   await lab.sh(1, 'cd /srv && cp -r shop plain && rm plain/*.container');
-  await ctl('apply --env staging plain');
+  await ctl('apply --yes --env staging plain');
   await expect(ctl('env set shop --env staging BAD=yes')).rejects.toThrow('previous value is back');
   await ctl('env set shop --env staging MODE=test');
   const staging = await ofService('staging-shop-web');
