@@ -23,6 +23,8 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'A machine with an agent has less free disk space than `machine.reserve.disk`, or a server less than a backup needs: four times its database plus 128 MiB. Or a file system with the directories or volumes of units has less than 10% and 5 GiB free, or few inodes.',
   'certificate-expiring': `A server's certificate expires within 30 days, which means that its renewal has failed. ${fix('certificates-and-clocks')}`,
   'backup-failing': 'The last automatic backup of a server failed.',
+  'backup-storage-failing':
+    'The last backup of the cluster to [its backup storage](../../guides/backup-storage.md) or the check of that repository has failed, or no backup has finished for 8 hours.',
   'notify-failing': 'The last [alert](../../guides/monitoring.md#alerts) could not be delivered.',
   'maintenance-waits':
     'A restart or defragmentation of etcd has failed or waits for `musterctl servers maintain`, or space in a full etcd cannot be freed yet.',

@@ -31,6 +31,7 @@ export { storeAndReplicateBundle } from './files/keep-bundle.ts';
 export { collectCopyTraffic } from './use/collect-traffic.ts';
 export { collectUsage } from './use/collect-usage.ts';
 export type {
+  BackupStorageClaimer,
   BackupStreamFactory,
   LocalEtcdStatusApi,
   ServerHealthSource,
@@ -41,3 +42,4 @@ export { actOnPackageRollout } from './updates/write-packages.ts';
 export type { DataMachines } from './data/machines.ts';
 export { cancelDataOperation, requestDataOperation } from './data/request-operation.ts';
 export { runDataOperations } from './data/run-operations.ts';
+export { syncBackupSecrets } from './credentials/backup-secrets.ts';

@@ -4,6 +4,7 @@ import type { VersionBody } from '@muster/protocol';
 import { versionResponse } from '@muster/protocol/schemas/cluster-responses';
 import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';
+import { backupStorageOperations } from './backups/storage-operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
 import { variableOperations } from './credentials/project-variables.ts';
@@ -92,6 +93,7 @@ export const apiOperations: OperationsByPath = {
   ...variableOperations,
   ...fileOperations,
   ...backupOperations,
+  ...backupStorageOperations,
   ...restoreOperations,
   ...eventOperations,
 };

@@ -55,6 +55,7 @@ const forReaders = [
   'GET /v1/brake',
   'GET /v1/causes',
   'GET /v1/notify',
+  'GET /v1/backup-storage',
   'GET /v1/limits',
   'GET /v1/servers',
   'GET /v1/servers/maintenance',

@@ -69,6 +69,8 @@ export const verbs: Readonly<Record<string, () => Promise<DefineVerb>>> = {
   restore: async () => (await import('./commands/servers/restore.ts')).defineRestoreVerb,
   recover: async () => (await import('./commands/servers/restore.ts')).defineRecoverVerb,
   backup: async () => (await import('./commands/servers/backup.ts')).defineBackupVerb,
+  'backup-storage': async () =>
+    (await import('./commands/servers/backup-storage.ts')).defineBackupStorageVerb,
   'fd-forward': async () => (await import('./commands/machines/fd-forward.ts')).defineFdForwardVerb,
   verify: async () => (await import('./commands/units/verify.ts')).defineVerifyVerb,
   completion: async () => (await import('./commands/completion.ts')).defineCompletionVerb,

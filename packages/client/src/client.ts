@@ -12,6 +12,8 @@ import type {
   AlertSettingsBody,
   AlertSettingsPatch,
   AlertTestResultBody,
+  BackupStorageBody,
+  BackupStorageRequest,
   UnitsDryRunRequest,
   SchedulerPolicyBody,
   ServersBody,
@@ -87,6 +89,8 @@ const eventsSilenceMs = 45_000;
 const journalSilenceMs = 30_000;
 /** A unit may take a minute to deliver the test message, and the heartbeat is called after it. */
 const notifyTestMs = 70_000;
+/** A server may need this long to open or create the repository of the backup storage. */
+const storageTestMs = 210_000;
 
 /**
  * @param afterResponse - runs before each JSON response is returned. It gets a client that shares
@@ -168,6 +172,18 @@ function clientOver(
         path: `/v1/backup?files=${files}`,
         silenceMs: timeoutMs,
       }),
+    backupStorage: () => get<BackupStorageBody>('/v1/backup-storage'),
+    setBackupStorage: (body: BackupStorageRequest) => {
+      const silenceMs = timeoutMs + storageTestMs;
+      return request<BackupStorageBody>({
+        method: 'PUT',
+        path: '/v1/backup-storage',
+        body,
+        silenceMs,
+      });
+    },
+    removeBackupStorage: () => json<BackupStorageBody>('DELETE', '/v1/backup-storage'),
+    requestClusterBackup: () => json<BackupStorageBody>('POST', '/v1/backup-storage/run'),
     notify: () => get<AlertSettingsBody>('/v1/notify'),
     setNotify: (request: AlertSettingsPatch) =>
       json<AlertSettingsBody>('PATCH', '/v1/notify', request),

@@ -122,3 +122,11 @@ export {
   resticLocationOf,
 } from './data/restic-env.ts';
 export type { ResticVariables } from './data/restic-env.ts';
+export {
+  backupPauseOf,
+  backupSecretAuthor,
+  isGeneratedBackupSecret,
+  projectBackupVariables,
+} from './data/backup-secret.ts';
+export { clusterBackupIntervalMs } from './model/backup-storage.ts';
+export type { BackupStorage } from './model/backup-storage.ts';

@@ -43,6 +43,7 @@ import {
 import { encodeAudit } from './records/audit-codec.ts';
 import { createRestoreRegistry } from './features/restore-registry.ts';
 import { EtcdCredentialRegistry } from './features/credential-registry.ts';
+import { createBackupStorageRegistry } from './features/backup-storage-registry.ts';
 import { createAlertRegistry } from './features/notify-registry.ts';
 import { EtcdBundleRegistry } from './features/bundle-registry.ts';
 import { encodeRouteHost, parseRouteCa } from './records/route-codec.ts';
@@ -77,6 +78,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
   readonly history: RecordHistory;
   readonly credentials: UnitRegistry['credentials'];
   readonly notify: UnitRegistry['notify'];
+  readonly backupStorage: UnitRegistry['backupStorage'];
   readonly policy: UnitRegistry['policy'];
   readonly restores: UnitRegistry['restores'];
   readonly bundles: UnitRegistry['bundles'];
@@ -92,6 +94,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
     const one = this.#one.bind(this);
     this.credentials = new EtcdCredentialRegistry({ ...options, write: one });
     this.notify = createAlertRegistry(options, one);
+    this.backupStorage = createBackupStorageRegistry(options, one);
     this.policy = {
       write: (policy, expect) => this.#one(recordWrite(keys.policy, expect, policy, encodePolicy)),
       writeFirewall: (settings, expect) =>

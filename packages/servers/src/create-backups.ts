@@ -1,20 +1,25 @@
 import { join } from 'node:path';
 import { HttpError } from '@muster/api';
-import type { BackupStreamFactory } from '@muster/api';
+import type { ApiServerOptions } from '@muster/api';
 import { ReconcileLoop } from '@muster/core';
-import type { Log } from '@muster/core';
+import type { Log, UnitRegistry } from '@muster/core';
 import type { BundleProvider, ServedBundles } from '@muster/core/files';
 import { serviceUrl, StateFile } from '@muster/host';
 import type { ComponentContext, Config } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
 import { AutomaticBackups } from './backups/automatic-backups.ts';
-import { createBackupStreamer } from './backups/backup-maker.ts';
+import { createBackupStreamer, createBackupUploader } from './backups/backup-maker.ts';
 import type { BackupBundleSource, BackupDependencies } from './backups/backup-maker.ts';
+import { createStorageClaimer } from './backups/claim-storage.ts';
+import { OffsiteBackups } from './backups/offsite-backups.ts';
+import { openRestic } from './backups/restic.ts';
 import type { LocalServerHealth } from './health/local-server-health.ts';
 import type { ClusterAdmissionState } from './notices/admission.ts';
 
 /** The poll interval of the backup loop. A pass costs nothing unless a backup is due. */
 const pollMs = 5000;
+/** The leader looks this often for a requested backup, in its own copy of the records. */
+const requestPollMs = 2000;
 
 interface BackupContext extends Pick<ComponentContext, 'clock' | 'log'> {
   readonly config: Pick<Config, 'membership' | 'state'>;
@@ -31,21 +36,50 @@ export interface BackupApiDependencies extends StoreOptions {
   };
 }
 
-/** Returns the API option for downloading backups. It is absent unless muster manages etcd. */
-export function backupApiOptions(
+interface FullBackups {
+  readonly apiOptions: Pick<ApiServerOptions, 'backups' | 'claimBackupStorage'>;
+  /** Returns the loop that copies backups to the backup storage. Only servers have it. */
+  readonly createOffsiteLoop?: (units: UnitRegistry, isLeading: () => boolean) => ReconcileLoop;
+}
+
+/** Returns the parts that make backups with file bundles. There are none unless muster manages etcd. */
+export function createFullBackups(
   context: BackupContext,
   { files: { bundles }, ...store }: BackupApiDependencies,
   health: Pick<LocalServerHealth, 'report'>,
-): { backups?: BackupStreamFactory } {
-  if (context.config.membership?.etcd !== null) return {};
+): FullBackups {
+  if (context.config.membership?.etcd !== null) return { apiOptions: {} };
   const parts = backupParts(context, store);
-  if (parts === null) return { backups: () => refuseOnWorker(store.admin) };
+  if (parts === null) {
+    const refuse = () => refuseOnWorker(store.admin);
+    return { apiOptions: { backups: refuse, claimBackupStorage: refuse } };
+  }
+  const { state, clock, log } = parts;
   const source: BackupBundleSource = {
     provide: (digest, signal) => bundles.provide(digest, () => undefined, signal),
     send: (digest, selection) => bundles.served.send(digest, selection),
   };
-  const onFullBackup = trackFullBackupTime(parts.state, health, parts.log);
-  return { backups: createBackupStreamer(parts, source, onFullBackup) };
+  const onFullBackup = trackFullBackupTime(state, health, log);
+  return {
+    apiOptions: {
+      backups: createBackupStreamer(parts, source, onFullBackup),
+      claimBackupStorage: createStorageClaimer(state),
+    },
+    createOffsiteLoop: (units, isLeading) => {
+      const backups = new OffsiteBackups({
+        ...parts,
+        units,
+        openRestic: (variables, signal) => openRestic(variables, state, signal),
+        withArchive: createBackupUploader(parts, source, onFullBackup),
+      });
+      return new ReconcileLoop({
+        clock,
+        pass: async (signal) => (isLeading() ? backups.pass(signal) : undefined),
+        resyncMs: requestPollMs,
+        onFailure: (err) => log.warn({ err }, 'cannot use the setting of the backup storage'),
+      });
+    },
+  };
 }
 
 /** Returns the loop that saves automatic backups, or null unless this machine runs muster's etcd. */

@@ -3,7 +3,7 @@ import type { ApiServerOptions, ClusterAuthServices } from '@muster/api';
 import { ReconcileLoop, untilAborted } from '@muster/core';
 import { currentListenAddress, serviceUrl, writeMembership } from '@muster/host';
 import type { ComponentContext, Membership } from '@muster/host';
-import { backupApiOptions, createBackupLoop } from './create-backups.ts';
+import { createBackupLoop, createFullBackups } from './create-backups.ts';
 import type { BackupApiDependencies } from './create-backups.ts';
 import type { ServerHealthComponent } from './create-server-health.ts';
 import { readEtcdOptions } from './members/etcd-options.ts';
@@ -27,7 +27,7 @@ const deniedReason =
 export interface MembershipComponent {
   readonly apiOptions: Pick<
     ApiServerOptions,
-    'access' | 'backups' | 'localStore' | 'machinesInOutage'
+    'access' | 'backups' | 'claimBackupStorage' | 'localStore' | 'machinesInOutage'
   >;
   readonly notices: Pick<RestoreNoticeService, 'begin' | 'objection'>;
   /** Returns the servers' machine ids, as `SchedulerOptions.servers`. Absent with external etcd. */
@@ -84,11 +84,13 @@ export function createMembershipComponent(
     log.error({}, deniedReason);
   };
   const roster = new RosterWatcher({ ...shared, onServers, onDenied, isLeading });
+  const full = createFullBackups(context, { registry, admin, files }, health.own);
+  const offsite = full.createOffsiteLoop?.(registry.units, isLeading);
   const backups = createBackupLoop(context, health.own);
   return {
     apiOptions: {
       access: clusterAccess(context, membership),
-      ...backupApiOptions(context, { registry, admin, files }, health.own),
+      ...full.apiOptions,
       localStore: notices,
       machinesInOutage: () => machinesInOutage(health.watch.last, registry.access, state),
     },
@@ -97,7 +99,7 @@ export function createMembershipComponent(
     run: (start, signal) => {
       offlineStart = start;
       const noticeLoops = notices.loops({ useServers: onServers, isLeading, forbidOfflineStart });
-      const all = [...health.loops, backups, roster, ...loops, ...noticeLoops];
+      const all = [...health.loops, backups, offsite, roster, ...loops, ...noticeLoops];
       const runs = all.flatMap((loop) => loop?.run(signal) ?? []);
       return Promise.race([...runs, untilAborted(signal)]);
     },

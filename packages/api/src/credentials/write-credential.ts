@@ -1,7 +1,7 @@
 import { ConflictError, NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, Credential, CredentialWrite, UnitRegistry } from '@muster/core';
 import { hasProjectPrefix } from '@muster/core/confinement';
-import { keptCredentials } from '@muster/core/recovery';
+import { isGeneratedBackupSecret, keptCredentials } from '@muster/core/recovery';
 import { isProxyCredential } from '@muster/core/routes';
 import type { CredentialWrittenBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -60,6 +60,10 @@ export async function setCredential(
       ...checkEnvironmentValue(snapshot, write, isSame || isEdit || write.isForced === true),
       ...(isEdit || stored === null ? [] : droppedVariableWarnings(snapshot, write, stored.value)),
     ];
+    if (isGeneratedBackupSecret(previous) && !isSame)
+      warnings.push(
+        "the project leaves the cluster's backup storage, so its snapshots there are no longer listed, restored or expired",
+      );
     const about = { name, ...(warnings.length === 0 ? {} : { warnings }) };
     // An older musterd stores a certificate without its hosts and dates, so it is written again.
     const lacksFacts = write.certificate !== undefined && !previous?.certificate;

@@ -16,6 +16,7 @@ import type {
   EtcdMaintenanceDecision,
   KeptUnitFileStore,
   LocalEtcdReport,
+  ResticVariables,
   RestoreNoticeOutcome,
   ServerSurvey,
   SignedRestoreNotice,
@@ -58,6 +59,20 @@ export type BackupStreamFactory = (
   files: 'all' | 'available' | 'none',
   signal: AbortSignal,
 ) => AsyncIterable<Uint8Array>;
+
+/**
+ * Tests a backup storage, and returns the projects' key once the storage has it. A storage that
+ * `isNew` to the cluster gets `knownKey`, or else a random one.
+ */
+export type BackupStorageClaimer = (
+  claim: {
+    readonly variables: ResticVariables;
+    readonly clusterId: string;
+    readonly knownKey: string | undefined;
+    readonly isReadOnly: boolean;
+  },
+  signal: AbortSignal,
+) => Promise<{ readonly projectsKey: string; readonly isNew: boolean }>;
 
 /** Reports this machine's view of the store, and accepts restore notices. It needs no etcd. */
 export interface LocalEtcdStatusApi {
@@ -122,6 +137,7 @@ export interface ApiContext extends PeerContext {
   readonly onServerCall?: ((address: string) => void) | undefined;
   /** Absent if muster does not run the etcd of this cluster. */
   readonly backups?: BackupStreamFactory;
+  readonly claimBackupStorage?: BackupStorageClaimer;
   readonly testNotify?: TestWebhookSender;
   /** Renders `/metrics`. If absent, that path does not exist. */
   readonly metrics?: PrometheusExporter;

@@ -1,8 +1,8 @@
 import { ConflictError, shortList, tryParseUnitFile } from '@muster/core';
 import type { AccessRegistry, ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { unitOwnedDirectories } from '@muster/core/confinement';
+import { hasProjectPrefix, unitOwnedDirectories } from '@muster/core/confinement';
 import type { ProjectLimitsWrite } from '@muster/core/confinement';
-import { isRestorePending } from '@muster/core/recovery';
+import { isGeneratedBackupSecret, isRestorePending } from '@muster/core/recovery';
 import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { shortTokenId } from '@muster/trust';
 import type { WriteContext } from '../http/context.ts';
@@ -22,11 +22,20 @@ export function setLimits(
 ): Promise<LimitsWrittenBody> {
   return write(units, project, (snapshot) => {
     const { limits, warnings } = decideProjectLimits(snapshot, project, request);
+    assertNoStorageKeys(snapshot, project);
     const stored = snapshot.limits.get(project);
     const createdAt =
       stored?.createdAt ?? leftoverTime(snapshot, project, stored?.origin.at ?? clock.now());
     return { limits: { ...limits, origin, createdAt }, warnings };
   });
+}
+
+function assertNoStorageKeys({ credentials }: ClusterSnapshot, project: string): void {
+  for (const [name, credential] of credentials) {
+    if (!hasProjectPrefix(project, name) || !isGeneratedBackupSecret(credential)) continue;
+    const message = `the deployers of ${project} could read the keys of the backup storage in ${name}: first run "musterctl credential remove ${name}"`;
+    throw new HttpError(409, 'refused', message);
+  }
 }
 
 /** Gives limits that 0.3.0 wrote their `createdAt`, before an apply can name another directory. */

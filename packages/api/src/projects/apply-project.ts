@@ -5,6 +5,7 @@ import {
   messageOf,
   realTimer,
   unitFactsIn,
+  unitsWithBackup,
   withTimeout,
 } from '@muster/core';
 import type {
@@ -28,6 +29,7 @@ import { pickDefined } from '@muster/protocol';
 import type { ProjectAppliedBody, ProjectApplyRequest, ProjectPlanBody } from '@muster/protocol';
 import { projectNotConfinedError } from '../access/deployer-rights.ts';
 import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
+import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
 import { unitsByCredential } from '../credentials/credential-uses.ts';
 import { protectBundlesFromGc } from '../files/check-texts.ts';
 import { assetMergeKey } from '../files/merge-assets.ts';
@@ -209,6 +211,7 @@ export async function applyProject(
     await units.projects.storeFiles(
       new Map([...files].filter(([, text]) => !mayHaveBundles(text))),
     );
+    await storeBackupSecret(writer, draft);
     const revision = change === null ? snapshot.revision : await switchTo(units, change, draft);
     const number = next.isNeeded ? next.number : project.revision;
     asked = { ...request, base: project.revision };
@@ -221,6 +224,15 @@ export async function applyProject(
   });
   if (body !== null) return body;
   throw new HttpError(409, 'conflict', `project ${name} is being changed by others, try again`);
+}
+
+/** The secret comes before the units, because their first start looks for earlier snapshots. */
+async function storeBackupSecret(
+  { units, origin }: ProjectApplyContext,
+  { snapshot, wanted, project }: RevisionDraft,
+): Promise<void> {
+  if (snapshot.backupStorage === null || unitsWithBackup(wanted).length === 0) return;
+  await syncBackupSecrets(units, snapshot, origin.at ?? 0, [project.name]);
 }
 
 /** Builds the bundles of `Assets=`, which a plan cannot do, because it comes before the upload. */

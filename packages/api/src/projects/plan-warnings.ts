@@ -2,6 +2,7 @@ import { holderAssignmentsOf, templateOrName, unitFactsIn, unkeptVolumesOf } fro
 import { confinementWarnings } from '@muster/core/confinement';
 import { bundleDigestsBySource } from '@muster/core/files';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
+import { missingStorageWarnings } from '../credentials/backup-secrets.ts';
 import { unitsByCredential } from '../credentials/credential-uses.ts';
 import { machinesWithBundle } from '../files/holders.ts';
 import { openPortWarner } from '../firewall/render-firewall.ts';
@@ -61,7 +62,7 @@ export function planWarningFinder(
   return (change) => [
     ...ofData(change),
     ...deletedVolumeWarnings(draft, change),
-    ...endedBackupWarnings(draft, change.unit, hashes.get(change.unit)),
+    ...backupWarnings(draft, change.unit, hashes.get(change.unit)),
     ...ofDestroy(change.unit),
     ...(hashes.has(change.unit) ? ofSharedData(change.unit) : []),
     ...(peers.get(change.unit) ?? []),
@@ -75,10 +76,11 @@ export function planWarningFinder(
   ];
 }
 
-function endedBackupWarnings({ snapshot, wanted }: RevisionDraft, unit: string, hash?: string) {
+function backupWarnings({ snapshot, wanted, project }: RevisionDraft, unit: string, hash?: string) {
+  if (hash && unitFactsIn(wanted, unit, hash).backup)
+    return missingStorageWarnings(snapshot, project.name);
   const before = hash && unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '').backup;
-  const ends = before && !unitFactsIn(wanted, unit, hash).backup;
-  return ends ? ['its backups end: the snapshots stay, but a restore needs Backup= again'] : [];
+  return before ? ['its backups end: the snapshots stay, but a restore needs Backup= again'] : [];
 }
 
 function deletedVolumeWarnings({ snapshot }: RevisionDraft, change: PlannedUnitChangeBody) {

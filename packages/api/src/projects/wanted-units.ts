@@ -14,6 +14,7 @@ import {
 import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
 import type { ProjectLimits } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
+import { isBackupJobOptional } from '../credentials/backup-secrets.ts';
 import type { NewUnitFile } from '../files/check-texts.ts';
 import { assertNoUnitRefusals, HttpError, unitRefusal } from '../http/http-error.ts';
 import type { UnitRefusal } from '../http/http-error.ts';
@@ -59,7 +60,10 @@ export function wantedProjectContent(
     const place = { project: project.name, clusterId: snapshot.clusterId };
     const jobs = unitsWithBackup(own)
       .filter((name) => own.units.get(name)?.desiredState !== 'inactive')
-      .flatMap((name) => generateBackupUnits(own, name, place));
+      .flatMap((name) => {
+        const isOptional = isBackupJobOptional(snapshot, project.name, name);
+        return generateBackupUnits(own, name, { ...place, isOptional });
+      });
     const secrets = planGeneratedSecrets(snapshot, own, reading.limits);
     const all = [...units.map((unit) => withPortOfSecret(unit, secrets)), ...jobs];
     const isSame = all.every((unit, index) => unit === units[index]);

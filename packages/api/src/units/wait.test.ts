@@ -94,6 +94,7 @@ class View {
       notify: null,
       firewall: null,
       notified: null,
+      backupStorage: null,
       serverTurn: null,
       bundleReplicas: null,
       restore: null,

@@ -140,6 +140,7 @@ export class ClusterInMemory {
       notify: null,
       firewall: null,
       notified: null,
+      backupStorage: null,
       serverTurn: null,
       bundleReplicas: null,
       restore: null,

@@ -268,9 +268,10 @@ export function expandVerbPrefix(command: Command, word: string): string {
     (name) => !name.startsWith('_'),
   );
   if (names.includes(word)) return word;
-  // `setup` came later than `set-address`, so `set` keeps its meaning.
+  // `setup` came later than `set-address`, so `set` keeps its meaning. So does `back`.
   const found = names
     .filter((name) => name.startsWith(word) && (word !== 'set' || name !== 'setup'))
+    .filter((name) => name !== 'backup-storage' || word.startsWith('backup-'))
     .sort();
   if (found.length === 0 || word === '') return word;
   // `data repair` came later than `data restore`.

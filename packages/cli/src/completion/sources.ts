@@ -117,6 +117,7 @@ export const operandCompletionSources: Readonly<
   reboot: [[machines]],
   sync: [['file']],
   backup: [['file']],
+  'backup-storage set': [['file']],
   restore: [['file']],
   'set-address': [[]],
   accept: [[keptUnits]],

@@ -54,7 +54,7 @@ const verbsByHeading = {
   'Single units:': 'submit load start stop unload restart run scale destroy move data',
   'Machines and scheduling:':
     'list-machines metadata cordon uncordon drain reboot updates machine brake cluster rebalance ssh',
-  'Servers and backups:': 'servers backup restore recover accept',
+  'Servers and backups:': 'servers backup backup-storage restore recover accept',
   'Networking:': 'names routes port-forward',
   'Secrets and access:': 'credential env token login context certificate',
   'Setting up machines:': 'setup init join leave set-address',

@@ -160,6 +160,17 @@ export const machineHelp = {
       ['backup shop.backup --recipient age1…', 'encrypts it for a key of age-keygen'],
     ],
   },
+  'backup-storage': { examples: [['backup-storage set restic.env', 'turns off-site backups on']] },
+  'backup-storage set': {
+    details:
+      'The file has RESTIC_REPOSITORY=, RESTIC_PASSWORD= and the keys of the storage: AWS_ACCESS_KEY_ID= and AWS_SECRET_ACCESS_KEY= for S3, or SFTP_KEY= and SFTP_HOST_KEY= for SFTP. The cluster is backed up there after changes and every six hours. Projects with Backup= use it too, unless they have their own secret. The servers and the machines of such units need restic.',
+    examples: [['backup-storage set restic.env', 'also waits for the first backup']],
+  },
+  'backup-storage show': { examples: [['backup-storage show', 'also says why a backup fails']] },
+  'backup-storage run': {
+    examples: [['backup-storage run', 'waits until the backup is verified']],
+  },
+  'backup-storage off': { examples: [['backup-storage off', 'deletes no snapshot']] },
   accept: {
     details:
       'After a restore, scheduling is paused until you accept it. A unit that the backup would stop or restart is kept. Where musterd does not trust its etcd, run this as root on that machine. If it is interrupted, run it again.',

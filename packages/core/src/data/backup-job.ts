@@ -40,6 +40,13 @@ export function backedUpDirectories(all: UnitsWithFiles, unit: string): string[]
   return optionValues(currentFileOf(all, backupUnitsOf(unit).job), 'X-Backup', 'Path');
 }
 
+interface BackupJobContext {
+  readonly project: string;
+  readonly clusterId: string;
+  /** The job is skipped while the project has no secret, instead of waiting for one. */
+  readonly isOptional?: boolean;
+}
+
 /**
  * Returns the job and the timer that a project gets for a unit with `Backup=`.
  * @throws {InvalidInputError} if the unit cannot be backed up
@@ -47,7 +54,7 @@ export function backedUpDirectories(all: UnitsWithFiles, unit: string): string[]
 export function generateBackupUnits(
   all: UnitsWithFiles,
   unit: string,
-  { project, clusterId }: { readonly project: string; readonly clusterId: string },
+  { project, clusterId, isOptional }: BackupJobContext,
 ): { name: string; file: string; desiredState: 'loaded' | 'launched' }[] {
   const policy = currentFactsOf(all, unit).backup;
   if (policy === null) return [];
@@ -61,10 +68,12 @@ export function generateBackupUnits(
   const excludes = dataDirectoriesOf(all, unit)
     .filter(isPlainDataPath)
     .flatMap((directory) => policy.excludes.map((path) => `${directory}/${path}`));
+  const secret = `/run/credstore/${backupSecretOf(project)}`;
   const service = [
     `[Unit]\nDescription=Backup of ${unit}\nAfter=network-online.target ${services}`,
+    ...(isOptional ? [`ConditionPathExists=${secret}`] : []),
     '[Service]\nType=oneshot\nTimeoutStartSec=1d\nNice=10',
-    `EnvironmentFile=/run/credstore/${backupSecretOf(project)}`,
+    `EnvironmentFile=${isOptional ? '-' : ''}${secret}`,
     `Environment="MUSTER_SERVICES=${services}"`,
     `Environment="MUSTER_JOBS=${writers.filter(isJob).join(' ')}"`,
     ...(excludes.length === 0 ? [] : [`Environment="MUSTER_EXCLUDES=${excludes.join(' ')}"`]),

@@ -1,3 +1,4 @@
+import type { BackupStorage } from '../model/backup-storage.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import type { Address } from '../model/address.ts';
 import { isHolder } from '../model/assignment.ts';
@@ -70,6 +71,7 @@ export interface ClusterSnapshot {
   readonly notify: NotifySettings | null;
   /** The delivery state of alerts. Null if no problem has begun since alerts were turned on. */
   readonly notified: AlertState | null;
+  readonly backupStorage: BackupStorage | null;
   readonly bundles: ReadonlyMap<Digest, Bundle>;
   /** The bundles that each machine has on disk, by machine id and then by digest. */
   readonly bundleCopies: ReadonlyMap<string, ReadonlyMap<Digest, BundleCopyRecord>>;

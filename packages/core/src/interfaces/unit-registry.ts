@@ -1,3 +1,4 @@
+import type { BackupStorage, BackupStorageSecrets } from '../model/backup-storage.ts';
 import type { CredentialRegistry } from './discovery.ts';
 import type { RemovalAuditEntry, RecordHistory } from './history.ts';
 import type { ProjectRegistry } from './projects.ts';
@@ -183,11 +184,24 @@ export interface UnitRegistry {
   readonly credentials: CredentialRegistry;
   readonly history: RecordHistory;
   readonly notify: AlertSettingsRegistry;
+  readonly backupStorage: BackupStorageRegistry;
   readonly policy: PolicyRegistry;
   readonly projects: ProjectRegistry;
   readonly restores: RestoreRegistry;
   readonly bundles: BundleRegistry;
   readonly dataOperations: DataOperationRegistry;
+}
+
+/** The setting of the backup storage. etcd refuses all of these calls to workers. */
+interface BackupStorageRegistry {
+  /** Returns null if no storage is set. @throws {ConflictError} if the setting is damaged */
+  read(): Promise<{
+    readonly storage: BackupStorage;
+    readonly secrets: BackupStorageSecrets;
+  } | null>;
+  /** Returns null if the record is not at `storage.modRevision`. Omitted secrets stay as they are. */
+  write(storage: BackupStorage, secrets?: BackupStorageSecrets): Promise<Revision | null>;
+  remove(): Promise<Revision | null>;
 }
 
 interface DataOperationRegistry {

@@ -43,6 +43,7 @@ const firstVersions = {
   setupPackages: 21,
   checklist: 22,
   generatedSecrets: 22,
+  backupStorage: 22,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -1,4 +1,9 @@
-import { backupUnitsOf, dataRestoreHelperPrefix, unitsWithBackup } from '../data/backup-job.ts';
+import {
+  backupSecretOf,
+  backupUnitsOf,
+  dataRestoreHelperPrefix,
+  unitsWithBackup,
+} from '../data/backup-job.ts';
 import { currentFileOf } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { diskImageOf, unreservedImageBytes } from '../options/disk-max.ts';
@@ -8,6 +13,8 @@ import type { ProblemFinder } from './finding.ts';
 import { mergeTimerHistory } from './timer-history.ts';
 
 const overdueMs = 6 * 3_600_000;
+/** A new secret has this long to reach its machines. */
+const deliveryMs = 60_000;
 
 /** Finds backups that do not run. A run that fails is reported like that of any other job. */
 export const findOverdueDataBackups: ProblemFinder = ({ snapshot, now }) =>
@@ -42,6 +49,12 @@ function whyOverdue(
   const { run } = mergeTimerHistory(snapshot, timer, now) ?? {};
   if (run?.result === 'running' && now - run.at > overdueMs)
     return [`${job} has run for more than 6 hours.`, `See why: musterctl logs ${job}`];
+  const secret = snapshot.credentials.get(backupSecretOf(owner?.project?.name ?? ''));
+  if (secret && run?.result === 'condition' && run.at > (secret.origin.at ?? 0) + deliveryMs)
+    return [
+      `${job} was skipped, because its machine lacked ${secret.name}.`,
+      `See the log of musterd there, and then: musterctl data backup ${unit}`,
+    ];
   const [state] = snapshot.states.get(timer)?.values() ?? [];
   if (state?.subState === 'elapsed' || (state?.timer?.next ?? now) < now - overdueMs)
     return [`${timer} does not fire.`, 'Check the value of Backup=, and the clock of the machine.'];

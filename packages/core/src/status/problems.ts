@@ -1,3 +1,4 @@
+import { findFailingClusterBackup } from './backup-storage-problems.ts';
 import { knowsFeature } from '../model/feature-versions.ts';
 import { isRestorePending } from '../recovery/restore.ts';
 import { shortList } from '../text/first-few.ts';
@@ -119,6 +120,7 @@ const finders = {
   'disk-low': (evidence) => [findLowDisks(evidence), findLowDataDisks(evidence)].flat(),
   'certificate-expiring': findExpiringServerCerts,
   'backup-failing': findFailingBackups,
+  'backup-storage-failing': findFailingClusterBackup,
   'notify-failing': ({ snapshot: { notified } }) => {
     if (notified?.failure === undefined) return [];
     const remedy = 'The leader tries again. Check the receiver: musterctl notify test';

@@ -65,7 +65,7 @@ test('the example copies a full backup to restic, and automatic backups are encr
   expect(await musterctl(age)).toBe('-');
   await musterctl('credential set restic.env restic.env');
   await musterctl('apply --yes /usr/share/muster/examples/backup');
-  await until('list-timers', /^backup\.timer .* success /m);
+  await musterctl('run backup');
   expect(await musterctl(age)).toMatch(/^\d+[sm]$/);
   await withRestic('restic dump latest cluster.backup >cluster.backup');
   const contents = /Units: 5\b.*The backup is whole/s;

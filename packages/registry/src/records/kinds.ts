@@ -3,6 +3,7 @@ import type { StoredKey } from '../store/store.ts';
 import { parseHolder } from './access-codec.ts';
 import { parseRollingUpdate } from './rolling-update-codec.ts';
 import { parseAudit } from './audit-codec.ts';
+import { parseBackupStorage } from './backup-storage-codec.ts';
 import * as codec from './codec.ts';
 import { parseDataOperation } from './data-operation-codec.ts';
 import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
@@ -130,6 +131,9 @@ export const recordKinds = {
   }),
   route: namedRecordKind(['route', 'host'], parseRouteHost, { field: 'routes' }),
   acme: singletonRecordKind('acme', parseAcmeAccount, { field: 'acme' }),
+  backupStorage: singletonRecordKind('backup-storage', parseBackupStorage, {
+    field: 'backupStorage',
+  }),
   notify: singletonRecordKind('notify', parseNotify, { field: 'notify' }),
   notified: singletonRecordKind('notified', parseNotified, { field: 'notified' }),
   proxy: namedRecordKind(['proxy', 'machine'], parseProxyReport, { field: 'proxies' }),

@@ -13,6 +13,7 @@ import { encodeLeader, encodeFirewall } from './codec.ts';
 import { encodeLimits, encodeProject, encodeProjectRevision } from './project-codec.ts';
 import { encodeMaintenance, encodeServerTurn, encodeUpdateGroup } from './maintenance-codec.ts';
 import { encodeRequestedMoves, encodeRebalance } from './move-codec.ts';
+import { encodeBackupStorage } from './backup-storage-codec.ts';
 import { encodeNotified, encodeNotify } from './notify-codec.ts';
 import { encodeRestore, keptCopyReleaseWrite } from './restore-codec.ts';
 import { encodeAcmeAccount, encodeRouteHost } from './route-codec.ts';
@@ -87,6 +88,7 @@ const encoders: {
   acme: encodeAcmeAccount,
   notify: encodeNotify,
   notified: encodeNotified,
+  backupStorage: encodeBackupStorage,
   proxy: (report) => JSON.stringify({ ...report, machine: undefined, modRevision: undefined }),
   proxied: (ports) => JSON.stringify({ ports }),
   holder: encodeIdentity,

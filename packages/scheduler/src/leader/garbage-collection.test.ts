@@ -51,6 +51,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     notify: null,
     firewall: null,
     notified: null,
+    backupStorage: null,
     serverTurn: null,
     bundleReplicas: null,
     restore: null,

@@ -274,6 +274,7 @@ export class PlannedCluster {
       notify: null,
       firewall: null,
       notified: null,
+      backupStorage: null,
       serverTurn: this.serverTurn,
       bundleReplicas: null,
       restore: null,

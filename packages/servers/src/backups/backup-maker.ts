@@ -131,6 +131,41 @@ export function createBackupStreamer(
   };
 }
 
+/** Makes a backup with all available bundles, and passes it to `upload`. */
+export type BackupUploader = (
+  upload: (archive: AsyncIterable<Uint8Array>) => Promise<unknown>,
+  signal: AbortSignal,
+) => Promise<void>;
+
+/** @param onFullBackup - as for `createBackupStreamer`, but it is called only after the upload */
+export function createBackupUploader(
+  parts: BackupDependencies,
+  bundles: BackupBundleSource,
+  onFullBackup: (savedAt: number) => Promise<void>,
+): BackupUploader {
+  return async (upload, signal) => {
+    const made: { fullAt?: number; error?: unknown } = {};
+    const stream = createBackupStreamer(parts, bundles, async (savedAt) => {
+      made.fullAt = savedAt;
+    });
+    // The upload only notices that its input breaks off, so the reason is kept here.
+    const chunks = stream('available', signal)[Symbol.asyncIterator]();
+    const next = () =>
+      chunks.next().catch((error: unknown) => {
+        made.error = error;
+        throw error;
+      });
+    try {
+      await upload({ [Symbol.asyncIterator]: () => ({ next }) });
+    } catch (error) {
+      throw made.error ?? error;
+    } finally {
+      await chunks.return?.();
+    }
+    if (made.fullAt !== undefined) await onFullBackup(made.fullAt);
+  };
+}
+
 async function manifestOf(
   parts: BackupDependencies,
   { data, status }: SnapshotSource,

@@ -25,7 +25,7 @@ import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
 import { put, remove } from '../../../registry/src/store/store.ts';
 import { startEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
 import type { TestEtcdCluster } from '../../../registry/src/testing/etcd-cluster.ts';
-import { backupApiOptions, trackFullBackupTime } from '../create-backups.ts';
+import { createFullBackups, trackFullBackupTime } from '../create-backups.ts';
 import { AutomaticBackups } from './automatic-backups.ts';
 import { backupDirectory, listBackups } from './backup-files.ts';
 import { createBackupStreamer } from './backup-maker.ts';
@@ -169,11 +169,11 @@ test('a worker names the servers, and a cluster with its own etcd has no backups
   const accessWith = (own: EtcdConnectionConfig | null) => {
     const membership = { ...cluster, role: 'worker', by: 'join', etcd: own } as const;
     const bundles = { provide: () => Promise.reject(new Error('unused')), served: stores.open() };
-    return backupApiOptions(
+    return createFullBackups(
       { config: { membership, state: stores.folder() }, clock, log: { ...log, child: () => log } },
       { admin, registry: { revision: () => 1 }, files: { bundles } },
       { report: ignore },
-    );
+    ).apiOptions;
   };
   expect(() => accessWith(null).backups?.('all', never)).toThrow(/is a worker.*on 127\.0\.0\.1/);
   expect(accessWith({ endpoints: etcd.endpoints, ca: null, cert: null, key: null })).toEqual({});

@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcess, ChildProcessByStdio, SpawnOptions } from 'node:child_process';
-import type { Readable } from 'node:stream';
+import { pipeline, Readable } from 'node:stream';
 import { errorCodeOf } from '@muster/core';
 
 /** A child process without input, whose standard output and standard error are pipes. */
@@ -13,6 +13,8 @@ export interface ProgramOptions extends Pick<SpawnOptions, 'env' | 'cwd' | 'uid'
   readonly signal?: AbortSignal | undefined;
   /** An open file that the program inherits as its file descriptor 3. */
   readonly sharedFd?: number;
+  /** The standard input. If it throws, the program sees an ordinary end of its input. */
+  readonly input?: Iterable<string> | AsyncIterable<Uint8Array> | undefined;
 }
 
 export interface ProgramResult {
@@ -75,15 +77,17 @@ export async function runProgram(
 /** Appends the program's output to `output`. Rejects if the start fails or the signal aborts. */
 function collectOutput(
   command: readonly string[],
-  { timeoutMs, sharedFd, ...options }: ProgramOptions,
+  { timeoutMs, sharedFd, input, ...options }: ProgramOptions,
   output: { stdout: string; stderr: string },
 ): Promise<Pick<ProgramResult, 'status' | 'signal' | 'errorCode'>> {
   return new Promise((resolve, reject) => {
     const shared = sharedFd === undefined ? [] : [sharedFd];
     const child = startProgram(command, {
       ...options,
-      stdio: ['ignore', 'pipe', 'pipe', ...shared],
+      stdio: [input === undefined ? 'ignore' : 'pipe', 'pipe', 'pipe', ...shared],
     });
+    // A program may end without reading its input, and its status says whether that is a failure.
+    if (input && child.stdin) pipeline(Readable.from(input), child.stdin, () => undefined);
     let killReason: string | null = null;
     // A process that the program has left behind could keep the pipes open forever.
     const stopReading = (): void => {

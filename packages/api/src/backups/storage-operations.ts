@@ -1,0 +1,97 @@
+import { ConflictError, InvalidInputError } from '@muster/core';
+import type { ClusterSnapshot, Revision, UnitRegistry } from '@muster/core';
+import { backupPauseOf } from '@muster/core/recovery';
+import type { BackupStorageBody } from '@muster/protocol';
+import {
+  backupStorageRequest,
+  backupStorageResponse,
+} from '@muster/protocol/schemas/backup-schemas';
+import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
+import { writeContextOf } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { snapshotGetOperation } from '../lists/list-handlers.ts';
+import { readSecretBody } from '../v1/check-body.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
+import { setBackupStorage } from './set-storage.ts';
+
+const maxBodyBytes = 64 * 1024;
+
+export const backupStorageOperations: OperationsByPath = {
+  '/v1/backup-storage': {
+    GET: snapshotGetOperation(
+      'Returns the location of the backup storage, and the state of the backups of the cluster.',
+      backupStorageResponse,
+      render,
+    ),
+    PUT: {
+      summary: 'Tests and sets the backup storage, and asks the leader for a backup.',
+      body: backupStorageRequest,
+      responses: { 200: backupStorageResponse },
+      errors: ['conflict', 'older-version', 'own-etcd', 'refused', 'store-full'],
+      handle: async (exchange, context) => {
+        const { origin } = writeContextOf(exchange, context);
+        const body = await readSecretBody(exchange, backupStorageRequest, maxBodyBytes);
+        if (body === null)
+          throw new InvalidInputError(
+            'the body must be JSON with the text "env", and may have "force": true',
+          );
+        const { revision, warnings } = await setBackupStorage(
+          context,
+          { ...body, origin },
+          exchange.signal,
+        );
+        return { ...(await finishWrite(context, revision)), warnings };
+      },
+    },
+    DELETE: {
+      changesUnits: true,
+      summary: 'Ends the backups to the storage, and removes its keys. The snapshots stay.',
+      responses: { 200: backupStorageResponse },
+      errors: ['conflict'],
+      handle: async (_, context) =>
+        finishWrite(context, await context.units.backupStorage.remove()),
+    },
+  },
+  '/v1/backup-storage/run': {
+    POST: {
+      summary: 'Asks the leader to back up the cluster now, and to verify all of its repository.',
+      responses: { 200: backupStorageResponse },
+      errors: ['conflict', 'store-full'],
+      handle: async (_, context) => finishWrite(context, await requestBackup(context.units)),
+    },
+  },
+};
+
+function requestBackup({ backupStorage }: UnitRegistry): Promise<Revision | null> {
+  return retryOnConflict(async () => {
+    const storage = (await backupStorage.read())?.storage;
+    if (storage === undefined)
+      throw new ConflictError('there is no backup storage: musterctl backup-storage set FILE');
+    return backupStorage.write({ ...storage, requests: storage.requests + 1 });
+  });
+}
+
+/** Updates the secrets of the projects. If this process dies before that, the leader does it. */
+async function finishWrite({ units, clock }: ApiContext, revision: Revision | null) {
+  if (revision === null)
+    throw new ConflictError('the backup storage is being changed by others, try again');
+  const snapshot = await (await units.cluster()).atLeast(revision, viewCatchUpTimeoutMs);
+  await syncBackupSecrets(units, snapshot, clock.now());
+  return render(snapshot);
+}
+
+function render(snapshot: ClusterSnapshot): BackupStorageBody {
+  const { revision, backupStorage } = snapshot;
+  if (backupStorage === null) return { revision, storage: null };
+  const { location, origin, requests, answered, saved, failure } = backupStorage;
+  const storage = {
+    location,
+    origin,
+    savedAt: saved?.at ?? null,
+    isRequested: requests > answered,
+    pausedBy: backupPauseOf(snapshot),
+    failure: failure === undefined ? null : { why: failure.why, since: failure.since },
+  };
+  return { revision, storage };
+}

@@ -1,0 +1,121 @@
+import { Readable } from 'node:stream';
+import type { Restore } from '@muster/core/recovery';
+import { VirtualClock } from '@muster/core/testing';
+import { MemoryStore, openFakeRegistry } from '@muster/registry';
+import type { Registry } from '@muster/registry';
+import { findFailingClusterBackup } from '../../../core/src/status/backup-storage-problems.ts';
+import { silentLog } from '../../../registry/src/fake-registry.ts';
+import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
+import { put } from '../../../registry/src/store/store.ts';
+import { OffsiteBackups } from './offsite-backups.ts';
+
+const hourMs = 3_600_000;
+
+let clock: VirtualClock;
+let store: MemoryStore;
+let registry: Registry;
+let backups: OffsiteBackups;
+let version: string;
+let failingCommand: string | null;
+let calls: string[];
+
+/** Returns restic's command lines in a pass that begins a minute and this many hours later. */
+async function pass(hours = 0): Promise<string> {
+  clock.setWallClock(hours * hourMs);
+  await clock.advance(60_000);
+  calls = [];
+  await backups.pass(new AbortController().signal);
+  return calls.join('\n');
+}
+
+async function problem() {
+  await clock.advance(100);
+  const snapshot = (await registry.units.cluster()).snapshot();
+  const none = { copies: [], pending: [], absent: [], stuckRollouts: [], stuckRollingUpdates: [] };
+  return findFailingClusterBackup({ ...none, snapshot, now: clock.now(), silentSince: null });
+}
+
+async function restored(fields: Pick<Restore, 'hold' | 'isTrial'>): Promise<void> {
+  const times = { firstRevision: 1, savedAt: 1, at: 2 };
+  const restore = {
+    ...times,
+    id: 'r1',
+    fileHash: null,
+    server: 'a',
+    machines: [],
+    isForced: false,
+  };
+  await store
+    .connect('test')
+    .txn({ success: [put('/muster/restore', encodeRestore({ ...restore, ...fields }))] });
+}
+
+beforeEach(async () => {
+  clock = new VirtualClock();
+  store = new MemoryStore();
+  registry = openFakeRegistry(store, { machineId: 'a', clock });
+  [version, failingCommand] = ['1', null];
+  backups = new OffsiteBackups({
+    clock,
+    log: silentLog(),
+    units: registry.units,
+    admin: { importantRecordsVersion: async () => ({ version, revision: 1 }) },
+    withArchive: async (upload) => void (await upload(Readable.from([]))),
+    openRestic: () => async (args) => {
+      calls.push(args.join(' '));
+      if (args[0] === failingCommand) throw new Error(`${failingCommand} fails`);
+      return '';
+    },
+  });
+  const storage = {
+    location: 's3:b',
+    origin: { by: 'kim' },
+    requests: 1,
+    answered: 0,
+    modRevision: 0,
+  };
+  await registry.units.backupStorage.write(storage, { variables: {}, projectsKey: 'k' });
+  await pass();
+});
+afterEach(() => registry.close());
+
+test('a backup follows a change or six hours, and is overdue after eight', async () => {
+  expect(await pass(5)).toBe('');
+  version = '2';
+  expect(await pass()).toMatch(/^unlock\nbackup .*\ncheck --no-lock$/);
+  expect(await pass(6)).toContain('backup');
+  expect(await problem()).toEqual([]);
+  clock.setWallClock(8 * hourMs);
+  expect(await problem()).toMatchObject({ why: 'No backup has finished for 8 hours.' });
+});
+
+test('all parts of the data are read within a month', async () => {
+  let commands = '';
+  for (let hours = 0; hours < 28 * 24; hours += 6) commands += await pass(6);
+  expect(new Set(commands.match(/subset=\d+\/28/g)).size).toBe(28);
+});
+
+test('after a failed check nothing expires, and only reading all data ends the problem', async () => {
+  failingCommand = 'check';
+  expect(await pass(24)).not.toContain('forget');
+  failingCommand = 'unlock';
+  await pass();
+  expect(await problem()).toMatchObject({ title: expect.stringContaining('may be damaged') });
+  failingCommand = null;
+  expect(await pass()).toMatch(/--read-data\nforget/);
+  expect(await problem()).toEqual([]);
+});
+
+test.each([{ hold: 'held' }, { hold: 'over', isTrial: true }] as const)(
+  'after a restore with %j, the storage is not touched, and nothing is overdue',
+  async (fields) => {
+    await restored(fields);
+    expect(await pass(24)).toBe('');
+    expect(await problem()).toEqual([]);
+  },
+);
+
+test('an accepted restore is backed up at once, with its identity', async () => {
+  await restored({ hold: 'over' });
+  expect(await pass()).toContain('--tag restore=r1');
+});
