@@ -1,3 +1,4 @@
+import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
 import { HttpError } from '../http/http-error.ts';
 import { setLimits } from '../limits/write-limits.ts';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
@@ -76,9 +77,12 @@ test("the password of a project's own secret is refused for the cluster", async 
 
 test("the keys never get a deployer's prefix, whichever comes first", async () => {
   await set();
-  await send('shop-eu', 'revisions');
+  const { units } = api.cluster;
+  const provide = async (project: string) =>
+    syncBackupSecrets(units, (await units.cluster()).snapshot(), 1, [project]);
+  await provide('shop-eu');
   await expect(limit('shop')).rejects.toThrow('credential remove shop-eu-backup.env');
   await limit('wiki');
-  await send('wiki-eu', 'revisions');
+  await provide('wiki-eu');
   expect(await secretOf('wiki-eu')).toBeUndefined();
 });

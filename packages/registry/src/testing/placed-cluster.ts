@@ -121,6 +121,7 @@ export class PlacedCluster {
       },
       credentials: units.credentials,
       notify: units.notify,
+      backupStorage: units.backupStorage,
       bundles: units.bundles,
       writePins: (pins) => units.writePins(pins),
     };

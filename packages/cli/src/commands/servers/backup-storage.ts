@@ -71,7 +71,8 @@ async function setStorage(
   const { text, location } = await readResticEnv(file);
   printText(`Testing ${escapeControls(location)}`);
   const body = await connect().setBackupStorage({ env: text, force });
-  for (const warning of body.warnings ?? []) terminal.warn(escapeControls(warning));
+  for (const warning of body.warnings ?? [])
+    terminal.printError(`warning: ${escapeControls(warning)}`);
   printText(
     'The storage is set. Keep the file outside the cluster: it restores everything, and gives root.',
   );
