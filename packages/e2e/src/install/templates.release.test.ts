@@ -62,8 +62,6 @@ const applications = {
     create: `django-admin startproject blog .; python3 -m venv --system-site-packages --without-pip .venv
       (cd .venv/lib/*/site-packages; touch only_here.py); echo import only_here >>blog/urls.py
       echo 'from django.http import HttpResponse; urlpatterns += [path("", lambda _: HttpResponse("version 1"))]' >>blog/urls.py`,
-    adapt: `sed -i s/=mysite/=blog/ units/*.service
-      openssl rand -hex 32 | musterctl credential set django-secret-key`,
     change: raise('blog/urls.py'),
     use: async (get) => {
       const add = 'python3 manage.py createsuperuser --no-input --username ada --email a@a.test';
@@ -141,7 +139,11 @@ async function deploy(stack: string, application: Application) {
 
 beforeAll(async () => {
   if (debs === '' || next === '') throw new Error('run this file with npm run test:recipes');
-  await Cluster.up(1, { ...longLease, system: 'podman', binds: [debs, next, proxy] }, lab);
+  await Cluster.up(
+    1,
+    { ...longLease, system: 'podman', storage: true, binds: [debs, next, proxy] },
+    lab,
+  );
   await putFiles(lab, 1, {
     '/etc/containers/registries.conf.d/lab.conf': `[[registry]]\nlocation="${registry}"\ninsecure=true\n`,
     '/etc/docker/registry/config.yml':
@@ -165,7 +167,7 @@ test.each([
   ['static', 2, 0],
   ['node', 2, 0],
   ['nextjs', 2, 0],
-  ['django', 3, 1],
+  ['django', 2, 0],
   ['php', 2, 2],
   ['binary', 2, 1],
   ['container', 2, 2],
@@ -177,16 +179,42 @@ test.each([
   },
 );
 
+test('Django gets PostgreSQL, and a Redis that can be restored', async () => {
+  const view = 'lambda _: HttpResponse(f"version 1 {connection.vendor} {User.objects.count()}")';
+  await work(
+    'wiki',
+    `django-admin startproject config .
+    echo 'from django.contrib.auth.models import User; from django.db import connection' >>config/urls.py
+    echo 'from django.http import HttpResponse; urlpatterns += [path("", ${view})]' >>config/urls.py
+    printf 'RESTIC_REPOSITORY=/mnt/shared\\nRESTIC_PASSWORD=a' | musterctl credential set wiki-backup.env
+    musterctl new django --host wiki.test --with postgres,redis; musterctl apply --yes units
+    ${raise('config/urls.py')}; musterctl apply --yes units`,
+  );
+  const curl = 'curl -fsSk --connect-to ::127.0.0.1: https://wiki.test';
+  expect(await work('wiki', curl)).toBe('version 2 postgresql 0');
+  expect(await work('wiki', `${curl}/static/admin/css/base.css`)).toContain('body');
+  const redis = 'musterctl run wiki-redis -- /srv/wiki-redis cli';
+  await work(
+    'wiki',
+    `${redis} set a saved; musterctl data backup wiki-redis
+    ${redis} set a later; musterctl data restore --yes wiki-redis`,
+  );
+  expect(await work('wiki', `${redis} get a`)).toBe('saved');
+});
+
 test('an environment of the Django template does not use a database server unless told to', async () => {
   await work(
     'guard',
     `musterctl new django --host guard.test; mkdir mysite; echo key >secret-key
     echo 'MIDDLEWARE = []; DATABASES = {"default": {"ENGINE": "postgresql"}}' >mysite/settings.py`,
   );
-  const settings = `DJANGO_PACKAGE=mysite PYTHONPATH=.:units/settings STATE_DIRECTORY=. CACHE_DIRECTORY=. CREDENTIALS_DIRECTORY=.`;
+  const settings = `DJANGO_OWN_SETTINGS=mysite.settings PYTHONPATH=.:units/settings STATE_DIRECTORY=. CACHE_DIRECTORY=. CREDENTIALS_DIRECTORY=.`;
   const load = (variables: string) =>
     work('guard', `${settings} ${variables} python3 -m muster_settings 2>&1 && echo ok || true`);
   expect(await load('')).toMatch(/^ok/);
   expect(await load('MUSTER_ENV=staging')).toMatch(/^the database default may be production's/);
   expect(await load('MUSTER_ENV=staging OWN_DATABASE=staging')).toMatch(/^ok/);
+  const staging = 'MUSTER_ENV=staging DATABASE_URL=postgres://app:a@';
+  expect(await load(`${staging}staging-db.muster/app`)).toMatch(/^ok/);
+  expect(await load(`${staging}db.muster/app`)).toMatch(/may be production's/);
 });

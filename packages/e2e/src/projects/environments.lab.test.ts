@@ -50,7 +50,7 @@ test("dropping staging's tables and destroying it leaves production untouched", 
   expect(await psql('staging-shop-db', 'SELECT product FROM orders')).toBe('Coffee');
 
   const astray = 'musterctl run staging-shop-db -- /srv/shop-env psql -p 8032 -c SELECT';
-  expect(await sh(`! ${astray} 2>&1`)).toContain('no pg_hba.conf entry');
+  expect(await sh(`! ${astray} 2>&1`)).toContain('authentication failed for user "staging-shop"');
 
   await psql('staging-shop-db', 'DROP TABLE orders');
   expect(await request('GET', host, '/orders')).toContain('does not answer');
