@@ -101,6 +101,10 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     '`musterctl data restore` has stopped units and has not started them again, or it waits for something. `musterctl data status` has the details.',
   'data-backup-overdue':
     'The timer of a unit with `Backup=` is missing, is stopped or does not fire, or its job has run for more than 6 hours. A failed backup is `unit-failed` or `job-failed`.',
+  'data-missing':
+    'A unit has a backup, but its machine lacks the data. It [waits for `musterctl data restore`](../../guides/data-backups.md#when-the-data-are-missing).',
+  'data-start-unchecked':
+    'A unit with `Backup=` has started empty. Its storage does not answer, or has turned out to have older snapshots.',
   'move-unfinished':
     'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units and has not started them again, or it waits for something.',
   'credential-rolled-back':

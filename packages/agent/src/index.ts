@@ -16,3 +16,9 @@ export { resolveUnitBundlePaths } from './prepare/placed-unit.ts';
 export { wouldKeepAfterRestore } from './decide/kept.ts';
 export type { ProxyConfigUpdater, LocalProxyUnitState, ProxyStart } from './prepare/proxy.ts';
 export type { UnitDataHost } from './prepare/unit-data.ts';
+export type {
+  LocalDataState,
+  StartMarkerStore,
+  StorageAnswer,
+  StorageProbe,
+} from './prepare/empty-start-guard.ts';

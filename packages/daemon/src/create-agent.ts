@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Agent, AddressRecordWatcher } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
-import { openUnitDataHost } from '@muster/data/machine';
+import { openStorageProbe, openUnitDataHost, StartMarkers } from '@muster/data/machine';
 import type { Config } from '@muster/host';
 import { openNumberMapFile, writeFileAtomically } from '@muster/host';
 import {
@@ -85,10 +85,13 @@ function assembleAgent(
   const address = (): string | null => running.machine.address;
   const prober = new UnitHealthProber({ ...local, address, clock, log });
   const { offlineStart, keptFiles } = offline;
+  const storage = openStorageProbe(log);
+  const emptyStarts = { markers: new StartMarkers(), storage, openView, clock, log };
   const agent = new Agent({
     containers,
     unitHost: openBundleMountHost(context),
     dataHost: openUnitDataHost(config.agent.manager, log, writeFileAtomically),
+    emptyStarts: config.agent.manager === 'system' ? emptyStarts : undefined,
     hostClash: createConfinementCheck(context, isolation),
     firewall: firewall ?? undefined,
     prober,

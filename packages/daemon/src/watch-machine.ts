@@ -9,7 +9,7 @@ import {
   readHaproxyVersion,
 } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
-import { listDiskImages } from '@muster/data/machine';
+import { listDiskImages, StartMarkers } from '@muster/data/machine';
 import { watchUfw } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
@@ -90,8 +90,12 @@ async function publishDiskUse(running: DaemonContext['running'], update: Machine
   const reserve = running.machine.capacity.reserved?.diskBytes ?? 0;
   const isBelow = (await hasLessFreeSpace(running.config.state, reserve)) || undefined;
   if (isBelow !== running.machine.isBelowDiskReserve) update({ isBelowDiskReserve: isBelow });
-  const diskImages = running.config.agent.manager === 'system' ? listDiskImages() : undefined;
+  if (running.config.agent.manager !== 'system') return;
+  const diskImages = listDiskImages();
   if (!isDeepStrictEqual(diskImages, running.machine.diskImages)) update({ diskImages });
+  const uncheckedStarts = new StartMarkers().listUnchecked();
+  if (!isDeepStrictEqual(uncheckedStarts, running.machine.uncheckedStarts))
+    update({ uncheckedStarts });
 }
 
 /** Publishes changes of this machine's address, host name and programs, until the signal aborts. */

@@ -113,9 +113,10 @@ export class NewUnitFastPath {
   }
 }
 
-function isOrdinary({ role, desiredState, isLeaving, onPartition, run }: Assignment): boolean {
+function isOrdinary(assignment: Assignment): boolean {
+  const { role, desiredState, isLeaving, onPartition, run, backup } = assignment;
   const isLaunched = role === 'holder' && desiredState === 'launched' && isLeaving !== true;
-  return isLaunched && onPartition !== 'stop' && run === undefined;
+  return isLaunched && onPartition !== 'stop' && run === undefined && backup === undefined;
 }
 
 function isUnknown({ checkpoint, fileHash, loaded }: UnitInput): boolean {

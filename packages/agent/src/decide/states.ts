@@ -219,6 +219,8 @@ export function isSameReport(a: StateReport, b: StateReport): boolean {
 export function isSameDownload(a: PendingDownload, b: PendingDownload): boolean {
   return (
     a.pulling === b.pulling &&
+    a.awaitsData?.unit === b.awaitsData?.unit &&
+    a.awaitsData?.needsRestore === b.awaitsData?.needsRestore &&
     a.fetching?.path === b.fetching?.path &&
     a.fetching?.bytes === b.fetching?.bytes
   );

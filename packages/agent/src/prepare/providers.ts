@@ -3,6 +3,8 @@ import type { CredentialInstaller } from '../credentials/credential-controller.t
 import { confinementCheckProvider } from './confinement.ts';
 import type { ConfinedHostClashCheck } from './confinement.ts';
 import { credentialProvider } from './credentials.ts';
+import { EmptyStartGuard } from './empty-start-guard.ts';
+import type { EmptyStartOptions } from './empty-start-guard.ts';
 import { fileBundleProvider } from './files.ts';
 import { imageProvider } from './images.ts';
 import type { BundleMountOptions } from './placed-unit.ts';
@@ -22,6 +24,8 @@ export interface ProviderOptions extends BundleMountOptions {
   readonly containers?: ContainerRuntime | undefined;
   /** Required if the agent can be assigned units with `DiskMax=` or `Backup=`. */
   readonly dataHost?: UnitDataHost | undefined;
+  /** Without this, a unit with `Backup=` starts whether or not it has its data. */
+  readonly emptyStarts?: EmptyStartOptions | undefined;
   /** Without this, finding credentials is left to systemd. */
   readonly credentials?: CredentialInstaller | undefined;
   /** Required if the agent can be assigned a unit with `Proxy=`. */
@@ -36,6 +40,7 @@ export function createProviders(
   return [
     confinementCheckProvider(options.hostClash),
     credentials && credentialProvider(credentials),
+    options.emptyStarts && new EmptyStartGuard(options.emptyStarts),
     dataHost && diskImageProvider(dataHost),
     fileBundleProvider(options),
     dataHost && backupFilesProvider(dataHost),

@@ -210,6 +210,7 @@ function renderState(
     ...(kept === undefined ? {} : { kept: { desiredState: kept.desiredState } }),
     ...(state.pulling === undefined ? {} : { pulling: state.pulling }),
     ...(state.fetching === undefined ? {} : { fetching: state.fetching }),
+    ...(state.awaitsData === undefined ? {} : { awaitsData: state.awaitsData }),
     problem,
     ...(state.problemDetails === undefined ? {} : { problemDetails: state.problemDetails }),
     failure: describeUnitProblems(state, failures),

@@ -1,3 +1,4 @@
+import type { BackupGroup } from './backup-group.ts';
 import type { JobRun } from './job-run.ts';
 import type { DesiredState, Revision } from './unit.ts';
 
@@ -68,6 +69,8 @@ export interface Assignment {
   readonly run?: JobRun | null;
   /** A timer's `TimerHistory.stamp` at the time of this write. Later triggers do not update it. */
   readonly stamp?: number;
+  /** The backup that covers the unit. The agent does not start it without these data. */
+  readonly backup?: BackupGroup;
   /** The unit names bundles, so the record is encoded in a way that an older musterd skips. */
   readonly hasTrees?: true;
   /** A human-readable explanation of why the unit is on this machine. */

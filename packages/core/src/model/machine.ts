@@ -2,6 +2,7 @@ import type { MachineNotes } from './machine-notes.ts';
 import type { UfwClosedPort } from './ufw.ts';
 import type { Origin, Revision } from './unit.ts';
 import type { MachineOsStatus } from './update.ts';
+import type { UncheckedStart } from './backup-group.ts';
 
 export type Metadata = Readonly<Record<string, string>>;
 
@@ -109,6 +110,7 @@ export interface Machine {
   readonly lowDataDisks?: readonly LowDataDisk[] | undefined;
   /** The images of `DiskMax=`, including those that no unit uses. Absent if it never had one. */
   readonly diskImages?: readonly ExistingDiskImage[] | undefined;
+  readonly uncheckedStarts?: readonly UncheckedStart[] | undefined;
   /**
    * The IP address with which the machine joined, if it has lost that address. The machine keeps
    * its units but gets no new ones, and `address` is then one that it does have.

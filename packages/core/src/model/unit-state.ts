@@ -1,4 +1,5 @@
 import { formatBytes } from '../text/quantities.ts';
+import type { AwaitedData } from './backup-group.ts';
 import type { HealthCheckState, Crash } from './check-state.ts';
 import type { ProcessExit } from './exit-status.ts';
 import type { JobRunMark } from './job-run.ts';
@@ -73,6 +74,8 @@ export interface UnitState {
     readonly bytes: number;
     readonly totalBytes: number;
   };
+  /** Present while the agent holds the assignment back, because the machine lacks the data. */
+  readonly awaitsData?: AwaitedData;
   /** Why the agent refused or failed to carry out the assignment, as one sentence, or null. */
   readonly problem: string | null;
   /** The machine-readable form of `problem`. Absent if there is no problem, or it has no code. */
@@ -127,11 +130,16 @@ export type AgentProblemDetails =
   | { readonly code: 'credential-not-set'; readonly credential: string }
   | { readonly code: 'files-unavailable' | 'files-no-space' | 'files-replaced' };
 
-/** The image pull or file fetch that a unit waits for. At most one field is present. */
-export type PendingDownload = Pick<UnitState, 'pulling' | 'fetching'>;
+/** The image, files or data that a unit waits for. At most one field is present. */
+export type PendingDownload = Pick<UnitState, 'pulling' | 'fetching' | 'awaitsData'>;
 
 /** Returns `pulling IMAGE` or `fetching /opt/shop (12M of 31M)`, or null without a download. */
 export function describeDownload(state: PendingDownload | null | undefined): string | null {
+  if (state?.awaitsData !== undefined) {
+    const { unit, needsRestore } = state.awaitsData;
+    if (!needsRestore) return `looking for snapshots of ${unit}`;
+    return `waiting for \`musterctl data restore ${unit}\` (or --empty): there is a backup, but no data`;
+  }
   if (state?.pulling !== undefined) return `pulling ${state.pulling}`;
   if (state?.fetching === undefined) return null;
   const { path, bytes, totalBytes } = state.fetching;

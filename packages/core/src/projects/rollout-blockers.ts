@@ -1,3 +1,4 @@
+import { isBeingRestored } from '../data/backup-groups.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { ChangeFailure } from '../model/rolling-update.ts';
 import { formatUnitFailure } from '../model/exit-status.ts';
@@ -175,6 +176,7 @@ function whySkipped(snapshot: ClusterSnapshot, name: string): SkipReason | null 
   const unit = snapshot.units.get(name);
   if (unit === undefined)
     return { why: 'it was destroyed', remedy: '`apply --reset` creates it again', isFree: false };
+  if (isBeingRestored(snapshot, name)) return null;
   if (unit.desiredState !== 'launched')
     return { why: 'it was stopped', remedy: `\`musterctl start ${name}\``, isFree: false };
   const { state, reason, machines } = unitProgress(snapshot, unit);

@@ -1,3 +1,4 @@
+import { isBeingRestored } from '../data/backup-groups.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment } from '../model/assignment.ts';
@@ -27,6 +28,8 @@ interface UnitProgress {
 
 /** Returns a unit's progress. A stored failure of a launched unit counts even if it is up again. */
 export function unitProgress(snapshot: ClusterSnapshot, unit: Unit): UnitProgress {
+  if (isBeingRestored(snapshot, unit.name))
+    return progress('changing', [], 'its data are being restored');
   const failure = unit.desiredState === 'launched' ? blockingFailure(snapshot, unit) : null;
   const copy = failure && [failure, ...failure.rolledBack].find((each) => each.unit === unit.name);
   if (failure === null || copy == null) return reportedUnitProgress(snapshot, unit);

@@ -14,6 +14,7 @@ import {
   findUnkeptVolumes,
   findUnsupportedKeys,
 } from './container-problems.ts';
+import { findUncheckedStarts, findUnitsAwaitingRestore } from './empty-start-problems.ts';
 import { findLostBundles, findUnderReplicatedBundles } from './file-problems.ts';
 import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 import {
@@ -151,6 +152,7 @@ const finders = {
   'sticky-data-old': findOldStickyData,
   'units-kept': findKeptUnits,
   'credential-kept': findKeptCredentials,
+  'data-missing': findUnitsAwaitingRestore,
   'unit-failed': conditionProblemFinder('failed'),
   'unit-refused': conditionProblemFinder('failed', { isRefused: true }),
   'unit-flapping': conditionProblemFinder('flapping'),
@@ -205,6 +207,7 @@ const finders = {
       })),
   // These come last, so that no stuck rollout is taken for their consequence.
   'data-backup-overdue': findOverdueDataBackups,
+  'data-start-unchecked': findUncheckedStarts,
   'disk-image-mismatch': findMismatchedDiskImages,
   'volume-not-kept': findUnkeptVolumes,
   'images-differ': findDifferingImages,

@@ -9,11 +9,12 @@ import type { DiskImageStep } from '../scripts/disk-image-script.ts';
 /** This file has a line for each path at which an image was ever mounted for a unit. */
 const mountPointList = '/var/lib/.muster-disks';
 /** This must agree with `image_file` in directories.sh. */
-const imageFile = (path: string): string => `${dirname(path)}/.muster-disk-${basename(path)}`;
+export const imageFile = (path: string): string =>
+  `${dirname(path)}/.muster-disk-${basename(path)}`;
 /** While this file exists, the image is used at its old size. It contains the reason. */
 const growthErrorFile = (path: string): string => `/run/muster-disk${path.replaceAll('/', ':')}`;
 const readText = (file: string): string | null => tryOrNull(() => readFileSync(file, 'utf8'));
-const isMounted = (path: string): boolean =>
+export const isMounted = (path: string): boolean =>
   existsSync(path) && statSync(path).dev !== statSync(dirname(path)).dev;
 
 /**

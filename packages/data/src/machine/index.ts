@@ -1,2 +1,4 @@
 export { listDiskImages, measureDiskImage } from './disk-images.ts';
 export { openUnitDataHost } from './unit-data-host.ts';
+export { openStorageProbe } from './ask-storage.ts';
+export { StartMarkers } from './start-markers.ts';

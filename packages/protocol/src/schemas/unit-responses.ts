@@ -169,6 +169,12 @@ export const unitStateResponse = Type.Object(
       bytes: uint(),
       totalBytes: uint(),
     }),
+    awaitsData: optionalObject('The unit waits, because its machine lacks the data of a backup.', {
+      unit: Type.String({ description: 'The unit with `Backup=`.' }),
+      needsRestore: Type.Optional(
+        Type.Literal(true, { description: 'Absent while the machine looks for snapshots.' }),
+      ),
+    }),
     problem: nullableString('Why muster could not carry out the assignment. null: it could.'),
     problemDetails: optionalObject('The problem for programs, if it has a code.', {
       code: enumOf(

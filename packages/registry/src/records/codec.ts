@@ -29,6 +29,7 @@ import type {
   UnitWrite,
   FirewallSettings,
   Leader,
+  UncheckedStart,
 } from '@muster/core';
 import type { StoredKey } from '../store/store.ts';
 import {
@@ -143,6 +144,7 @@ export function encodeAssignment(a: Omit<Assignment, 'modRevision'>, nonce: stri
     isPaused: a.isPaused,
     wasUp: a.wasUp,
     stamp: a.stamp,
+    backup: a.backup,
     run: a.run ?? undefined,
     reason: a.reason,
     at: a.at,
@@ -175,6 +177,11 @@ export function parseAssignment(
       ...f.marks('isLeaving', 'isPaused'),
       ...f.optionalTexts('restartOf'),
       ...f.optionalCounts('stamp'),
+      ...f.optionalPart('backup', (group) => ({
+        unit: group.text('unit'),
+        project: group.text('project'),
+        paths: field.texts(group, 'paths'),
+      })),
       ...(f.isMarked('wasUp') ? { wasUp: true } : {}),
       ...(isRecordWithBundles(f) ? { hasTrees: true } : {}),
       ...(isOnceRecord(f) ? { run: null, ...f.optionalPart('run', readOnceJobRun) } : {}),
@@ -268,6 +275,9 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
       bytes: field.count,
       growthError: field.optional(field.text),
     }),
+  ),
+  uncheckedStarts: field.optional(
+    field.objects<UncheckedStart>({ unit: field.text, hasSnapshots: field.trueOrAbsent }),
   ),
   lostAddress: field.optional(field.text),
   clockSkew: field.optional(

@@ -22,6 +22,7 @@ const addOptionalFields = field.tableReader<Pick<UnitState, OptionalName>>({
   fetching: field.optional(
     field.object({ path: field.text, bytes: field.count, totalBytes: field.count }),
   ),
+  awaitsData: field.optional(field.object({ unit: field.text, needsRestore: field.trueOrAbsent })),
   check: field.optional(field.objectWith(parseCheckState)),
   crash: field.optional(field.objectWith(parseCrashRecord)),
   container: field.optional(
@@ -81,6 +82,7 @@ export function encodeUnitState(s: StateReport): string {
     flapping: s.flapping,
     pulling: s.pulling,
     fetching: s.fetching,
+    awaitsData: s.awaitsData,
     check: s.check,
     crash: s.crash,
     container: s.container,

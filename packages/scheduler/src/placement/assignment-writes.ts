@@ -9,6 +9,9 @@ import {
   rollingUpdateOf,
   unitFactsIn,
   waitsForTurn,
+  backupGroupsOf,
+  currentProjectRevision,
+  isSameBackupGroup,
 } from '@muster/core';
 import type {
   Assignment,
@@ -229,6 +232,7 @@ export function assignmentFor(
     ? stored.onPartition === 'stop'
     : isWaitingRename || facts.requirements.onPartition === 'stop';
   const { desiredState } = isKept ? stored : unit;
+  const backup = isKept ? stored.backup : backupGroupFor(model.snapshot, unit, stored);
   const next: Next = {
     unit: unit.name,
     machine: place.machine,
@@ -240,9 +244,19 @@ export function assignmentFor(
     reason: place.reason,
     ...(starts === 0 ? {} : { starts }),
     ...(isBound ? { onPartition: 'stop' } : {}),
+    ...(backup === undefined ? {} : { backup }),
   };
   const credentialRevision = credentialRevisionFor(model, next, stored, hasCredentialTurn);
   return credentialRevision === 0 ? next : { ...next, credentialRevision };
+}
+
+/** A unit that its project no longer lists, but has not pruned, stays in its group. */
+function backupGroupFor(snapshot: ClusterSnapshot, unit: Unit, stored: Assignment | undefined) {
+  const project = unit.project && snapshot.projects.get(unit.project.name);
+  if (project === undefined) return undefined;
+  const revision = currentProjectRevision(snapshot, project);
+  if (revision?.units.has(unit.name) !== true) return stored?.backup;
+  return backupGroupsOf(snapshot, revision).get(unit.name);
 }
 
 /** Carries `Assignment.restartOf` over for a launched holder, unless this plan changes it. */
@@ -296,7 +310,8 @@ export function sameAssignment(a: Assignment | undefined, b: Next): boolean {
     a.role === b.role &&
     a.onPartition === b.onPartition &&
     a.isLeaving === b.isLeaving &&
-    a.isPaused === b.isPaused
+    a.isPaused === b.isPaused &&
+    isSameBackupGroup(a.backup, b.backup)
   );
 }
 

@@ -1,10 +1,17 @@
-import { isHolder, isCordonedOrDraining, templateOf } from '@muster/core';
+import {
+  isHolder,
+  isCordonedOrDraining,
+  templateOf,
+  backupGroupsOf,
+  currentProjectRevision,
+} from '@muster/core';
 import type {
   ByUnitAndMachine,
   ChangedRecords,
   ClusterSnapshot,
   CorruptRecord,
   PackingStrategy,
+  BackupGroup,
 } from '@muster/core';
 import { allProjectLimits, confinedProjectOf } from '@muster/core/confinement';
 import type { LimitsByProject } from '@muster/core/confinement';
@@ -73,6 +80,8 @@ export class IncrementalModel {
   readonly #pendingCache: UnitSpecCache = new Map();
   readonly #credentials = new CredentialIndex();
   #limits: LimitsByProject = new Map();
+  /** The result of `backupGroupsOf` for each project. */
+  readonly #backupGroups = new Map<string, ReadonlyMap<string, BackupGroup>>();
   readonly #unsettled = new Set<string>();
   readonly #failing = new Set<string>();
   readonly #unhealthy = new Set<string>();
@@ -120,6 +129,7 @@ export class IncrementalModel {
     for (const credential of changed.credentials)
       for (const name of this.#credentials.usersOf(credential)) this.#dirty.add(name);
     this.#readLimits(snapshot);
+    this.#readBackupGroups(snapshot);
     this.#read.clear();
     if (this.#hasSchedulableChanged) this.#updateSchedulable(snapshot);
     if (this.#haveReplacersChanged) this.#readReplacers(snapshot);
@@ -183,6 +193,20 @@ export class IncrementalModel {
     this.#limits = new Map(all);
     for (const name of snapshot.units.keys()) {
       if (confinedProjectOf(name, snapshot.units, changed) !== null) this.#markDirty(name);
+    }
+  }
+
+  /** A new revision can change `Assignment.backup` of units that it does not write. */
+  #readBackupGroups(snapshot: ClusterSnapshot): void {
+    for (const name of this.#backupGroups.keys())
+      if (!snapshot.projects.has(name)) this.#backupGroups.delete(name);
+    for (const project of snapshot.projects.values()) {
+      const revision = currentProjectRevision(snapshot, project);
+      const groups = revision && backupGroupsOf(snapshot, revision);
+      const before = this.#backupGroups.get(project.name);
+      if (groups === null || groups === before) continue;
+      this.#backupGroups.set(project.name, groups);
+      for (const name of [...groups.keys(), ...(before?.keys() ?? [])]) this.#dirty.add(name);
     }
   }
 

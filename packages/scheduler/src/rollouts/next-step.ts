@@ -20,6 +20,8 @@ import {
   isServing,
   carryOverRerun,
   templateOf,
+  isBeingRestored,
+  unitsNeededForRestores,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
@@ -149,15 +151,40 @@ function writingStep(
   const pins = pinWrites(snapshot, revision, due);
   if (pins.length > 0) return { type: 'homes', project, writes: pins };
   const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, notYetAvailable });
+  const mustWait = ({ name }: DueUnitWrite): boolean =>
+    held.has(name) || isBeingRestored(snapshot, name);
+  const waiting = due.filter(mustWait);
   const writes = due
-    .filter(({ name }) => !held.has(name))
-    .map((unit) => rolloutUnitWrite(snapshot, revision, unit));
+    .filter((unit) => !mustWait(unit))
+    .map((unit) => rolloutUnitWrite(snapshot, revision, unit))
+    .concat(earlyLoads(snapshot, revision, waiting));
   if (writes.length > 0) return { type: 'units', project, writes };
-  const unwritten = [...blocked.keys(), ...held.keys()].sort();
+  const unwritten = [...blocked.keys(), ...waiting.map(({ name }) => name)].sort();
   const isNoted =
     project.written === revision.number && unwritten.join() === project.unwritten.join();
   if (isNoted) return null;
   return { type: 'progress', project: { ...project, written: revision.number, unwritten } };
+}
+
+/**
+ * Loads the new units that a restore needs ahead of their order, because the units before them may
+ * wait for that restore. With the project revision 0, they remain due.
+ */
+function earlyLoads(
+  snapshot: ClusterSnapshot,
+  revision: ProjectRevision,
+  waiting: readonly DueUnitWrite[],
+): UnitWrite[] {
+  const created = waiting.filter(
+    (unit) => unit.current === null && unit.desiredState !== 'inactive',
+  );
+  if (created.length === 0) return [];
+  const needed = unitsNeededForRestores(snapshot, revision);
+  return created
+    .filter(({ name }) => needed.has(name))
+    .map((unit) =>
+      rolloutUnitWrite(snapshot, { ...revision, number: 0 }, { ...unit, desiredState: 'loaded' }),
+    );
 }
 
 /** A renamed unit gets its pin before it is created, so that no leader places it elsewhere. */

@@ -1,0 +1,236 @@
+import {
+  backoffMs,
+  backupSecretOf,
+  backupUnitsOf,
+  isHolder,
+  Listeners,
+  ReconcileLoop,
+} from '@muster/core';
+import type { AwaitedData, BackupGroup, ClockAndLog, ClusterView } from '@muster/core';
+import { isRunningOrChanging } from '../decide/predicates.ts';
+import type { UnitInput, UnitTask } from '../decide/unit-task.ts';
+import type { PreparationAttempt, PreparationStep, Provider } from './provider.ts';
+
+/**
+ * How a machine's data compare with the marker of earlier starts:
+ * - `intact`: the directories are those that the marker names.
+ * - `unmarked`: there are data that it does not name, as after an upgrade or a copy by hand.
+ * - `lost`: a directory that had data is gone, or an empty one has replaced it.
+ * - `new`: there is neither a marker nor data.
+ */
+export type LocalDataState = 'intact' | 'unmarked' | 'lost' | 'new';
+
+/** The answer of a storage. `unset` means that the project has no secret that names one. */
+export type StorageAnswer = 'empty' | 'snapshots' | 'silent' | 'unset';
+
+/** The notes that a machine keeps on disk about each unit with `Backup=`. */
+export interface StartMarkerStore {
+  inspect(group: BackupGroup): LocalDataState;
+  /** Makes the present directories `intact`, and ends `isWaiting`. */
+  markStarted(group: BackupGroup): void;
+  markWaiting(unit: string): void;
+  isWaiting(unit: string): boolean;
+  /** Notes the latest answer for a unit that starts empty. `empty` removes the note. */
+  noteAnswer(unit: string, answer: StorageAnswer): void;
+  notedAnswer(unit: string): StorageAnswer;
+}
+
+export interface StorageProbe {
+  /** Whether the project's secret has reached this machine. */
+  hasSecret(group: BackupGroup): boolean;
+  /**
+   * Asks for at most 30 s, and never rejects.
+   * @param hasStarted - whether to ignore the snapshots of unchecked starts, such as this one
+   */
+  ask(group: BackupGroup, hasStarted: boolean, signal: AbortSignal): Promise<StorageAnswer>;
+}
+
+export interface EmptyStartOptions extends ClockAndLog {
+  readonly markers: StartMarkerStore;
+  readonly storage: StorageProbe;
+  /** It is called only for a group that lacks its data. */
+  readonly openView: () => Promise<Pick<ClusterView, 'snapshot'>>;
+}
+
+/** The job of the backup brings the secret, and is assigned a moment after the first member. */
+const secretTimeoutMs = 30_000;
+
+/**
+ * Keeps the members of a backup group from starting without their data if there is a backup. It
+ * also withholds their first unit files, so that no socket, timer or dependency starts them. A
+ * group that has its data needs neither etcd nor the storage.
+ */
+export class EmptyStartGuard implements Provider {
+  readonly controller = this;
+  readonly #options: EmptyStartOptions;
+  readonly #loop: ReconcileLoop;
+  readonly #stopped = new AbortController();
+  /** The units of this machine that belong to a backup group. */
+  #members: readonly UnitInput[] = [];
+  /** The groups that are held back, by their unit with `Backup=`. Each resolves when it may start. */
+  readonly #holds = new Map<string, Promise<void>>();
+  readonly #onWaiting = new Listeners();
+  /** When to ask the storage again about each unchecked start, in ms on the boot clock. */
+  readonly #retries = new Map<string, { readonly count: number; readonly at: number }>();
+
+  constructor(options: EmptyStartOptions) {
+    this.#options = options;
+    this.#loop = new ReconcileLoop({
+      clock: options.clock,
+      pass: async () => this.#updateMarkers(),
+      resyncMs: 10_000,
+      restMs: () => 1000,
+      maxBackoffMs: 60_000,
+      onFailure: (err) => options.log.warn({ err }, 'cannot update the start markers'),
+    });
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    await this.#loop.run(signal);
+    this.#stopped.abort();
+  }
+
+  setUnits(units: readonly UnitInput[]): void {
+    this.#members = units.filter(({ assignment }) => assignment?.backup && isHolder(assignment));
+    if (this.#members.length > 0) this.#loop.kick();
+  }
+
+  setOfflineUnits(units: readonly UnitInput[]): void {
+    this.setUnits(units);
+  }
+
+  mayBeNeeded(_text: string, unit: string): boolean {
+    return this.#members.some((member) => member.unit === unit);
+  }
+
+  need({ unit, job }: UnitTask): PreparationStep | null {
+    const input = this.#members.find((member) => member.unit === unit);
+    const group = input?.assignment?.backup;
+    if (!input || !group || unit === backupUnitsOf(group.unit).job) return null;
+    const mayBegin = job === 'start' || input.fileHash === null;
+    if (job !== 'restart' && (!mayBegin || isRunningOrChanging(input.loaded))) return null;
+    if (!this.#holds.has(group.unit) && this.#hasData(group)) return null;
+    return (attempt) => this.#holdBack(group.unit, attempt);
+  }
+
+  needForWritten(task: UnitTask): PreparationStep | null {
+    return this.need(task);
+  }
+
+  async #holdBack(unit: string, { progress }: PreparationAttempt): Promise<void> {
+    const report = (): void => {
+      const isWaiting = this.#options.markers.isWaiting(unit);
+      const awaitsData: AwaitedData = isWaiting ? { unit, needsRestore: true } : { unit };
+      progress({ awaitsData });
+    };
+    const hold =
+      this.#holds.get(unit) ?? this.#untilMayStart(unit).finally(() => this.#holds.delete(unit));
+    this.#holds.set(unit, hold);
+    report();
+    await hold.finally(this.#onWaiting.add(report));
+    progress({});
+  }
+
+  /** Also returns if the group has left this machine, or has lost `Backup=`. */
+  async #untilMayStart(unit: string): Promise<void> {
+    const { markers } = this.#options;
+    for (let group = this.#groupOf(unit); group; group = this.#groupOf(unit)) {
+      if (this.#hasData(group)) return;
+      const answer = await this.#findBackup(group);
+      this.#stopped.signal.throwIfAborted();
+      if (this.#groupOf(unit) === undefined || this.#hasData(group)) return;
+      // Snapshots that were seen once are not forgotten because the storage is down now.
+      if (answer === 'empty' || (answer !== 'snapshots' && !markers.isWaiting(unit))) {
+        markers.noteAnswer(unit, answer);
+        return markers.markStarted(group);
+      }
+      markers.markWaiting(unit);
+      this.#onWaiting.call();
+      await this.#untilChange(group);
+    }
+  }
+
+  async #findBackup(group: BackupGroup): Promise<StorageAnswer> {
+    const { storage, openView, clock } = this.#options;
+    const { signal } = this.#stopped;
+    const view = await openView();
+    const assignedAt = Math.max(...this.#revisionsOf(group.unit));
+    while (view.snapshot().revision < assignedAt) await this.#sleep(50);
+    const { timers, credentials } = view.snapshot();
+    if (timers.get(backupUnitsOf(group.unit).timer)?.lastSuccess !== undefined) return 'snapshots';
+    if (!credentials.has(backupSecretOf(group.project))) return 'unset';
+    const deadline = clock.monotonic() + secretTimeoutMs;
+    while (!storage.hasSecret(group)) {
+      if (clock.monotonic() > deadline) return 'silent';
+      await this.#sleep(50);
+    }
+    return storage.ask(group, false, signal);
+  }
+
+  /**
+   * Waits for a restore, for the return of a disk, or for a new assignment. Other data that appear
+   * do not end the wait, because somebody may still be copying them.
+   */
+  async #untilChange(group: BackupGroup): Promise<void> {
+    const before = this.#revisionsOf(group.unit).join();
+    while (this.#revisionsOf(group.unit).join() === before) {
+      if (this.#options.markers.inspect(group) === 'intact') return;
+      await this.#sleep(500);
+    }
+  }
+
+  #updateMarkers(): void {
+    const { markers, log } = this.#options;
+    for (const { unit, assignment, loaded } of this.#members) {
+      const group = assignment?.backup;
+      if (group?.unit !== unit || this.#holds.has(unit)) continue;
+      const state = markers.inspect(group);
+      if (state === 'lost' || (state === 'new' && !isRunningOrChanging(loaded))) continue;
+      markers.markStarted(group);
+      this.#askAgain(group).catch((err: unknown) =>
+        log.warn({ err, unit }, 'cannot note the answer of the storage'),
+      );
+    }
+  }
+
+  /** Finds out afterwards whether an unchecked start has left snapshots aside. */
+  async #askAgain(group: BackupGroup): Promise<void> {
+    const { markers, storage, clock } = this.#options;
+    const { unit } = group;
+    if (markers.notedAnswer(unit) === 'empty') return void this.#retries.delete(unit);
+    const { count = 1, at = 0 } = this.#retries.get(unit) ?? {};
+    if (clock.monotonic() < at || !storage.hasSecret(group)) return;
+    this.#retries.set(unit, { count, at: Infinity });
+    const answer = await storage.ask(group, true, this.#stopped.signal);
+    const pauseMs = backoffMs(count, 10_000, 300_000);
+    this.#retries.set(unit, { count: count + 1, at: clock.monotonic() + pauseMs });
+    // A restore may have removed the note meanwhile.
+    const noted = markers.notedAnswer(unit);
+    if (noted === 'empty' || this.#stopped.signal.aborted) return;
+    if (answer !== 'silent' || noted === 'unset') markers.noteAnswer(unit, answer);
+  }
+
+  #hasData(group: BackupGroup): boolean {
+    const state = this.#options.markers.inspect(group);
+    return state === 'intact' || state === 'unmarked';
+  }
+
+  #groupOf(unit: string): BackupGroup | undefined {
+    return this.#assignmentsOf(unit)[0]?.backup;
+  }
+
+  #revisionsOf(unit: string): number[] {
+    return this.#assignmentsOf(unit).map(({ modRevision }) => modRevision);
+  }
+
+  #assignmentsOf(unit: string) {
+    return this.#members.flatMap(({ assignment }) =>
+      assignment?.backup?.unit === unit ? assignment : [],
+    );
+  }
+
+  async #sleep(ms: number): Promise<void> {
+    await this.#options.clock.sleep(ms, this.#stopped.signal);
+    this.#stopped.signal.throwIfAborted();
+  }
+}

@@ -1,0 +1,124 @@
+import {
+  existsSync,
+  mkdirSync,
+  opendirSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { join } from 'node:path';
+import type { LocalDataState, StartMarkerStore, StorageAnswer } from '@muster/agent';
+import { tryOrNull } from '@muster/core';
+import type { BackupGroup, UncheckedStart } from '@muster/core';
+import { imageFile, isMounted } from './disk-images.ts';
+
+interface DataDirectory {
+  readonly path: string;
+  /** The birth time of the directory or its image, which tells it from one that has replaced it. */
+  readonly birth: string;
+  readonly hasData: boolean;
+}
+
+/**
+ * The files in which a machine remembers the starts of each unit with `Backup=`. markers.sh changes
+ * them after a restore or move.
+ * - `UNIT` says that it may start. It has a line with the birth time of each directory with data.
+ * - `UNIT.waiting` says that it lacks its data, and has a backup.
+ * - `UNIT.unchecked` says that it has started empty without an answer of the storage. It contains
+ *   the latest answer.
+ */
+export class StartMarkers implements StartMarkerStore {
+  readonly #directory: string;
+
+  constructor(directory = '/var/lib/.muster-started') {
+    this.#directory = directory;
+  }
+
+  inspect(group: BackupGroup): LocalDataState {
+    const marker = this.#read(group.unit);
+    const directories = this.#directoriesOf(group);
+    if (marker === null) return directories.some(({ hasData }) => hasData) ? 'unmarked' : 'new';
+    const births = new Map(
+      [...marker.matchAll(/^(\S+) (.+)\n/gm)].map(([, birth, path]) => [path, birth]),
+    );
+    const replaced = directories.filter(({ path, birth }) => (births.get(path) ?? birth) !== birth);
+    if (replaced.length === 0) return 'intact';
+    return replaced.every(({ hasData }) => hasData) ? 'unmarked' : 'lost';
+  }
+
+  markStarted(group: BackupGroup): void {
+    rmSync(join(this.#directory, `${group.unit}.waiting`), { force: true });
+    const before = this.#read(group.unit) ?? '';
+    const lines = this.#directoriesOf(group).flatMap(({ path, birth, hasData }) => {
+      const line = `${birth} ${path}\n`;
+      // A directory that is being deleted is empty for a moment, and must not be forgotten.
+      return hasData || before.includes(line) ? line : [];
+    });
+    this.#write(group.unit, lines.join(''));
+  }
+
+  markWaiting(unit: string): void {
+    this.#write(`${unit}.waiting`, '');
+  }
+
+  isWaiting(unit: string): boolean {
+    return this.#read(`${unit}.waiting`) !== null;
+  }
+
+  noteAnswer(unit: string, answer: StorageAnswer): void {
+    if (answer === 'empty') rmSync(join(this.#directory, `${unit}.unchecked`), { force: true });
+    else this.#write(`${unit}.unchecked`, answer);
+  }
+
+  notedAnswer(unit: string): StorageAnswer {
+    const text = this.#read(`${unit}.unchecked`);
+    if (text === null) return 'empty';
+    return text === 'snapshots' || text === 'silent' ? text : 'unset';
+  }
+
+  /** Returns the value of `Machine.uncheckedStarts`. */
+  listUnchecked(): UncheckedStart[] | undefined {
+    const starts = (tryOrNull(() => readdirSync(this.#directory)) ?? [])
+      .flatMap((name) => /^(.+)\.unchecked$/.exec(name)?.[1] ?? [])
+      .flatMap((unit): UncheckedStart[] => {
+        const answer = this.notedAnswer(unit);
+        if (answer === 'snapshots') return [{ unit, hasSnapshots: true }];
+        return answer === 'silent' ? [{ unit }] : [];
+      });
+    return starts.length === 0 ? undefined : starts;
+  }
+
+  #directoriesOf({ unit, paths }: BackupGroup): DataDirectory[] {
+    return paths.map((path) => {
+      const places = [path.replace('/var/lib', '$&/private'), path];
+      const image = places.find((each) => existsSync(imageFile(each)));
+      const real = image ?? places.find(hasEntries) ?? places.find(existsSync) ?? path;
+      const stats = tryOrNull(() => statSync(image === undefined ? real : imageFile(image)));
+      // After a boot, an image is mounted only once its unit may start.
+      const isHidden = image !== undefined && tryOrNull(() => isMounted(image)) !== true;
+      const hasData = isHidden ? !this.isWaiting(unit) : hasEntries(real);
+      return { path, birth: `${stats?.birthtimeMs ?? 'missing'}`, hasData };
+    });
+  }
+
+  #read(name: string): string | null {
+    return tryOrNull(() => readFileSync(join(this.#directory, name), 'utf8'));
+  }
+
+  #write(name: string, text: string): void {
+    if (this.#read(name) === text) return;
+    mkdirSync(this.#directory, { recursive: true });
+    writeFileSync(join(this.#directory, name), text, { flush: true });
+  }
+}
+
+/** Reads only one entry, because a directory may have millions. */
+function hasEntries(path: string): boolean {
+  const directory = tryOrNull(() => opendirSync(path, { bufferSize: 1 }));
+  if (directory === null) return false;
+  const entry = tryOrNull(() => directory.readSync());
+  directory.closeSync();
+  return entry !== null;
+}
