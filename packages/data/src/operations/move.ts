@@ -78,6 +78,8 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     await this.countAttempt();
     const unchangedSince = await this.#stopUnits(directories);
     await this.#copyAndVerify(machines, directories);
+    const markers = (await machines.source.run('list-markers', this.state.units)).match(/.+/g);
+    if (markers !== null) await machines.target.run('copy-markers', markers);
     await this.beginSwitch();
     await host.say(`Moving ${this.state.units.join(', ')} to ${machines.target.hostname}`);
     const { revision } = await host.cluster

@@ -3,22 +3,20 @@
 # It only reads, and tries until it is killed. Needs directories.sh, sftp.sh and restic.sh.
 # Argument: the unit.
 
-# Versions of restic before 0.17 end with the status 1 for every error.
-readonly NO_REPOSITORY='repository does not exist|unable to open config file: .*(not exist|no such file)'
-
 location=$(project_repository)
 use_unit_repository "$1"
-# A disk that is not mounted would look like an empty storage.
-if [[ $location != *:* ]] && [[ ! -d $location || $(stat -Lc %d "$location") == $(stat -c %d /) ]]; then
-  fail "$location is no directory on another disk"
+if [[ $location != *:* ]]; then
+  # A disk that is not mounted would look like an empty storage.
+  device=$(stat -Lc %d "$location")
+  [[ $device != "$(stat -c %d /)" ]] || fail "$location is no directory on another disk"
 fi
 exec 3>&1
-until error=$(restic --no-lock snapshots --json 2>&1 >&3); do
-  if grep -qE "$NO_REPOSITORY" <<<"$error"; then
+until errors=$(restic --no-lock snapshots --json 2>&1 >&3); do
+  if says_no_repository "$errors"; then
     exec echo '[]'
-  elif [[ $error == *'wrong password'* ]]; then
+  elif [[ $errors == *'wrong password'* ]]; then
     exec echo locked
   fi
-  echo "$error" >&2
+  echo "$errors" >&2
   sleep 5
 done

@@ -1,9 +1,10 @@
 import directories from './directories.sh';
 import locks from './locks.sh';
+import markers from './markers.sh';
 import move from './move.sh';
 
 /** The bash script that runs on both machines of a move. move.sh describes its arguments. */
-export const dataMoveScript = [directories, locks, move].join('\n');
+export const dataMoveScript = [directories, locks, markers, move].join('\n');
 
 export const dataMoveSteps = [
   'lock',
@@ -22,6 +23,8 @@ export const dataMoveSteps = [
   'sync',
   'digest-staged',
   'install',
+  'list-markers',
+  'copy-markers',
   'assert-installed',
   'discard',
   'clean',

@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The steps of `musterctl move --with-data`, which run as root. Needs directories.sh and locks.sh.
+# The steps of `musterctl move --with-data`, which run as root. Needs directories.sh, locks.sh
+# and markers.sh.
 # Arguments: the move's id, the step, and directories unless the step's function says otherwise.
 #
 # On the target, each directory has a work directory beside it, so that a rename installs the copy.
@@ -258,6 +259,8 @@ case $STEP in
   sync) step_sync "$@" ;;
   digest-staged) step_digest_staged "$@" ;;
   install) step_install "$@" ;;
+  list-markers) list_markers "$@" ;;
+  copy-markers) copy_markers "$@" ;;
   assert-installed) step_assert_installed "$@" ;;
   discard) step_discard "$@" ;;
   clean) step_clean "$@" ;;

@@ -57,6 +57,7 @@ export class Disk {
       },
       'assert-vacant': () => failUnless(this.live === null, 'it already has data'),
       sync: () => '',
+      'list-markers': () => '',
       'unlink-staged': () => '',
       remember: () => (this.#rememberedDigest = digestOf(this.live)),
       digest: () => digestOf(this.live),
