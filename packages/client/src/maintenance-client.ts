@@ -26,6 +26,8 @@ import type {
   PackageAction,
   UpdateGroupPatch,
   UpdateGroupWrittenBody,
+  LeftDataBody,
+  MetadataPlanBody,
 } from '@muster/protocol';
 import { nullIfUnsupported } from './api-error.ts';
 import { unitPath } from './calls.ts';
@@ -43,6 +45,14 @@ export function machineAdminClient({ get, json, longPoll }: RequestFunctions) {
       get<UsageBody>(`/v1/use?${new URLSearchParams(query).toString()}`, signal),
     patchMetadata: (machine: string, patch: Readonly<Record<string, string | null>>) =>
       json<MetadataBody>('PATCH', `${path(machine)}/metadata`, patch),
+    /** Returns what the patch would mean for units with data. Null for an older musterd. */
+    metadataPlan: (machine: string, patch: Readonly<Record<string, string | null>>) =>
+      json<MetadataPlanBody>('POST', `${path(machine)}/metadata-plan`, patch).catch(
+        nullIfUnsupported,
+      ),
+    /** Lists the data that units have left on other machines. Empty for an older musterd. */
+    leftData: async () =>
+      (await get<LeftDataBody>('/v1/left-data').catch(nullIfUnsupported))?.entries ?? [],
     /** Removes everything that is stored about an absent machine. Waits up to about 10 s for it. */
     forgetMachine: (machine: string) => json<MachineForgottenBody>('DELETE', path(machine)),
     /** Returns the names of all known machines, or null if musterd is too old for this route. */

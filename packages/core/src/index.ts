@@ -604,6 +604,9 @@ export {
   generateBackupUnits,
   unitsWithBackup,
 } from './data/backup-job.ts';
+export { backupGroupsOf, isBeingRestored, unitsNeededForRestores } from './data/backup-groups.ts';
+export { isSameBackupGroup } from './model/backup-group.ts';
+export type { AwaitedData, BackupGroup, UncheckedStart } from './model/backup-group.ts';
 export {
   currentFactsOf,
   currentFileOf,

@@ -4,6 +4,8 @@ import {
   mergeTimerHistory,
   unitsTiedTo,
   unitsWithBackup,
+  backedUpDirectories,
+  dataOutside,
 } from '@muster/core';
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
 import type { DataBackupsBody, DataOperationBody } from '@muster/protocol';
@@ -140,6 +142,7 @@ function renderBackups(snapshot: ClusterSnapshot, now: number): DataBackupsBody 
     const policy = currentFactsOf(snapshot, unit).backup;
     if (policy === null) return [];
     const history = mergeTimerHistory(snapshot, backupUnitsOf(unit).timer, now);
+    const units = unitsTiedTo(snapshot, unit);
     return {
       unit,
       project: snapshot.units.get(unit)?.project?.name ?? null,
@@ -147,7 +150,8 @@ function renderBackups(snapshot: ClusterSnapshot, now: number): DataBackupsBody 
       method: policy.method,
       lastSuccess: history?.lastSuccess ?? null,
       result: history?.run?.result ?? null,
-      units: unitsTiedTo(snapshot, unit),
+      units,
+      omitted: dataOutside(snapshot, units, backedUpDirectories(snapshot, unit)),
     };
   });
   return { revision: snapshot.revision, backups };

@@ -2,6 +2,7 @@ import * as Type from '@sinclair/typebox';
 import type { ClusterSnapshot } from '@muster/core';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type { CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol';
+import { leftDataResponse, metadataPlanResponse } from '@muster/protocol/schemas/data-schemas';
 import { stickyPinsResponse } from '@muster/protocol/schemas/discovery-schemas';
 import * as schemas from '@muster/protocol/schemas/machine-responses';
 import * as moves from '@muster/protocol/schemas/move-responses';
@@ -28,6 +29,7 @@ import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { renderAbsentMachines, renderBrake } from '../render/absent-machines.ts';
 import { machineDrainBlocker, renderDrainProgress, renderMoves } from '../render/drain.ts';
 import { renderMachines } from '../render/render.ts';
+import { renderLeftData } from '../render/left-data.ts';
 import { validateQuery, readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import {
@@ -41,6 +43,7 @@ import { assertNoRunningDataOperation } from './data-operation-refusal.ts';
 import { requestUnitMove } from './move-unit.ts';
 import { renderPins } from './pins.ts';
 import { planDataMove } from './plan-data-move.ts';
+import { planMetadata } from './plan-metadata.ts';
 import { declareMachinesLost, forgetMachine } from './write-losses.ts';
 import { drainRefusal, writeCordon, requestDrain } from './write-maintenance.ts';
 import { writeMetadata } from './write-metadata.ts';
@@ -106,6 +109,20 @@ export const machineOperations: OperationsByPath = {
         const writer = writeContextOf(exchange, context);
         const { metadata, isPresent } = await writeMetadata(writer, machine, patch);
         return { machine, metadata, isPresent } satisfies MetadataBody;
+      },
+    },
+  },
+  '/v1/machines/{id}/metadata-plan': {
+    POST: {
+      summary:
+        'Returns what a change of metadata would mean for units with data. Nothing is written.',
+      body: requests.metadataPatch,
+      responses: { 200: metadataPlanResponse },
+      handle: async (exchange, context) => {
+        const machine = machineIdInPath(exchange);
+        const patch = readMetadataPatch(await readJson(exchange));
+        const snapshot = (await context.units.cluster()).snapshot();
+        return planMetadata(snapshot, context.explainer, machine, patch);
       },
     },
   },
@@ -187,6 +204,13 @@ export const machineOperations: OperationsByPath = {
       'Lists the machines to which sticky units are pinned, including destroyed units.',
       stickyPinsResponse,
       renderPins,
+    ),
+  },
+  '/v1/left-data': {
+    GET: snapshotGetOperation(
+      'Lists the data that units have left on other machines in the last 30 days.',
+      leftDataResponse,
+      (snapshot, _, context) => renderLeftData(snapshot, context.clock.now()),
     ),
   },
   '/v1/brake': {

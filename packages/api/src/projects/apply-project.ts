@@ -58,6 +58,7 @@ import {
 import { storeGeneratedSecrets } from './store-secrets.ts';
 import { describeUnitChanges, hashPlanActions } from './unit-changes.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
+import { withLeftDataWarnings } from './left-data-warnings.ts';
 
 export interface ProjectApplyContext {
   readonly units: UnitRegistry;
@@ -150,7 +151,7 @@ export async function planProject(
       );
       return { ...placed, warnings };
     }),
-    others: preview.others,
+    others: withLeftDataWarnings(snapshot, preview.others),
     refusals: [...reasonsToRefuseApply(draft, forecast), ...secrets.refusals],
   };
   return review?.(draft.limits === null ? request : withStoredFiles(draft), plan) ?? plan;

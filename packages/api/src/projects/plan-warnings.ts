@@ -11,6 +11,7 @@ import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import { destroyedDataWarning, stickyRemovedWarnings } from '../units/sticky-files.ts';
 import { unmatchedMachineOfWarnings } from '../units/unmatched-peers.ts';
 import type { RevisionDraft } from './draft.ts';
+import { leftDataWarnings } from './left-data-warnings.ts';
 import { sharedDataDirWarner } from './shared-data.ts';
 
 /** Returns a function that warns of what a change means for data, routes and the next failover. */
@@ -61,6 +62,7 @@ export function planWarningFinder(
   const ofDestroy = draft.request.destroy === true ? destroyedProjectWarner(draft) : () => [];
   return (change) => [
     ...ofData(change),
+    ...leftDataWarnings(draft, change, hashes.get(change.unit)),
     ...deletedVolumeWarnings(draft, change),
     ...backupWarnings(draft, change.unit, hashes.get(change.unit)),
     ...ofDestroy(change.unit),

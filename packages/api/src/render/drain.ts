@@ -6,6 +6,7 @@ import type {
   UnitDrainOutcome,
 } from '@muster/core';
 import type { DrainProgressBody, MachineBody, MovesBody } from '@muster/protocol';
+import { dataOnMachine } from './left-data.ts';
 
 /** Returns the progress of a machine's drain, or a preview if none has begun. */
 export function renderDrainProgress(
@@ -15,7 +16,11 @@ export function renderDrainProgress(
 ): DrainProgressBody {
   const { revision, maintenance } = snapshot;
   const task = maintenance.get(machine)?.task;
-  const units = explainer.drain(snapshot, machine, isForced);
+  const units = explainer.drain(snapshot, machine, isForced).map((outcome) => {
+    const isLeaving = ['moves', 'goes', 'waits'].includes(outcome.type);
+    const leavesData = isLeaving ? dataOnMachine(snapshot, outcome.unit, machine) : [];
+    return leavesData.length === 0 ? outcome : { ...outcome, leavesData };
+  });
   const moved = task === undefined ? 0 : Math.max(0, task.units - units.length);
   const staying = units.filter(({ type }) => type === 'stays').length;
   return {

@@ -1,4 +1,4 @@
-import { hasTimerRunFailed } from '@muster/core';
+import { hasTimerRunFailed, escapeControls, shortList } from '@muster/core';
 import type { DataBackupsBody } from '@muster/protocol';
 import { ageText } from './time-text.ts';
 
@@ -7,12 +7,16 @@ export type DataBackup = DataBackupsBody['backups'][number];
 const maxLines = 5;
 
 /** Returns a text such as `last good backup 3h ago; the latest has failed`. */
-export function dataBackupText({ lastSuccess, result, method }: DataBackup, now: number): string {
+export function dataBackupText(
+  { lastSuccess, result, method, omitted = [] }: DataBackup,
+  now: number,
+): string {
   const parts = [
     lastSuccess === null ? 'no backup yet' : `last good backup ${ageText(lastSuccess, now)} ago`,
     result === 'running' && 'one is running',
     result !== null && hasTimerRunFailed({ result }) && 'the latest has failed',
     method === 'live' && 'may be inconsistent',
+    omitted.length > 0 && `leaves out ${escapeControls(shortList(omitted))}`,
   ];
   return parts.filter(Boolean).join('; ');
 }

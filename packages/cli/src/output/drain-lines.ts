@@ -1,5 +1,6 @@
+import { shortList } from '@muster/core';
 import type { DrainProgressBody } from '@muster/protocol';
-import { labelAndEscape, withMachineLabels } from './machine-label.ts';
+import { labelAndEscape } from './machine-label.ts';
 import { formatTable } from './table.ts';
 
 /** Formats a table of what a drain would do with each unit of the machine. */
@@ -11,9 +12,12 @@ export function drainPlanLines(
   const order = ['moves', 'goes', 'waits', 'held', 'failed', 'stays'];
   const rows = units
     .toSorted((a, b) => order.indexOf(a.type) - order.indexOf(b.type))
-    .map(({ unit, type, to, order: how, reason, runsAgain }) => {
-      const note = [reason, runsAgain === true ? repetition(to) : null].filter(Boolean).join('; ');
-      return [unit, to === null ? '-' : nameOf(to), how ?? type, withMachineLabels(note, nameOf)];
+    .map(({ unit, type, to, order: how, reason, runsAgain, leavesData }) => {
+      const data = leavesData && `its data stay behind in ${shortList(leavesData)}`;
+      const note = [reason, data, runsAgain === true ? repetition(to) : null]
+        .filter(Boolean)
+        .join('; ');
+      return [unit, to === null ? '-' : nameOf(to), how ?? type, labelAndEscape(note, nameOf)];
     });
   return formatTable(['UNIT', 'TO', 'ORDER', 'NOTE'], rows, false);
 }

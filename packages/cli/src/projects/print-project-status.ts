@@ -2,6 +2,7 @@ import { escapeControls, pluralize } from '@muster/core';
 import { describeTraffic, sumTrafficByMinute } from '@muster/core/routes';
 import type { CommandContext } from '../connection/context.ts';
 import { dataBackupLines } from '../output/backup-lines.ts';
+import { leftDataLines } from '../output/left-data.ts';
 import { clusterProblemLines } from '../output/problem-lines.ts';
 import type { ProblemLogs } from '../output/problem-lines.ts';
 import { labelAndEscape, machineCell, machineLabeler } from '../output/machine-label.ts';
@@ -70,6 +71,7 @@ function projectStatusLines(
     ...more(urls.length - most.urls, 'routes'),
     ...trafficLines(status),
     ...dataBackupLines(status.dataBackups, style.now),
+    ...leftDataLines(status.leftData, style.now),
     '',
     ...formatTable(['UNIT', 'MACHINE', 'STATE'], rows, style.hasColour),
     ...more(shown.length - most.units, `list-units ${project}`),

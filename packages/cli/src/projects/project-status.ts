@@ -31,7 +31,7 @@ const healthyConditions = new Set(['up', 'finished', 'skipped', 'idle', 'inactiv
 
 /** Reads a project's rollout, URLs, instances and jobs, and the problems that concern it. */
 export async function fetchProjectStatus(client: ApiClient, project: string) {
-  const [rollout, allUnits, states, routes, timers, problems, backups] = await Promise.all([
+  const [rollout, allUnits, states, routes, timers, problems, backups, left] = await Promise.all([
     client.rollout(project),
     client.units(),
     client.statesAfter(0),
@@ -39,6 +39,7 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
     client.timers().catch(nullIfUnsupported),
     client.problems().catch(nullIfUnsupported),
     client.dataBackups(),
+    client.leftData(),
   ]);
   const units = allUnits.filter((unit) => unit.project === project);
   const names = new Set(units.map(({ name }) => name));
@@ -56,6 +57,7 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
     units: groups,
     timers: timers?.timers.filter(({ unit }) => names.has(unit)) ?? [],
     dataBackups: backups.filter(({ unit }) => names.has(unit)),
+    leftData: left.filter(({ unit }) => names.has(unit)),
     causes: clusterProblems,
     otherCauses: (problems?.total ?? 0) - clusterProblems.length,
     hasProblems: isDown || rollout.state === 'stuck' || clusterProblems.length > 0,

@@ -104,8 +104,15 @@ export interface Placement {
    * The machines that the unit left recently, oldest first, whose journals still have its logs.
    * `at` is in ms since the epoch. Plans omit this field, and the registry adds it when it writes.
    */
-  readonly left?: readonly { readonly machine: string; readonly at?: number }[];
+  readonly left?: readonly LeftMachine[];
   readonly modRevision: Revision;
+}
+
+interface LeftMachine {
+  readonly machine: string;
+  readonly at?: number;
+  /** The directories and volumes that stayed there. The host name outlasts the machine's record. */
+  readonly data?: { readonly paths: readonly string[]; readonly hostname?: string };
 }
 
 /** Counts how often the leader took a unit off a machine because it had failed there. */

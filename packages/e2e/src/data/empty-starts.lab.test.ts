@@ -48,12 +48,12 @@ volumes: { data: }
 services:
   db:
     image: ${registry}/web:1
-    entrypoint: [sh, -c, 'touch /data/rows; trap exit TERM; sleep 9999 & wait']
+    entrypoint: [/bin/sh, -c, ': >>/data/rows; trap exit TERM; /bin/busybox sleep 9999 & wait']
     volumes: [data:/data]
     x-muster: { Backup: 2099-01-01, BackupStop: no, MinReadySec: 0 }
   app:
     image: ${registry}/web:1
-    entrypoint: [sh, -c, 'trap exit TERM; sleep 9999 & wait']
+    entrypoint: [/bin/sh, -c, 'trap exit TERM; /bin/busybox sleep 9999 & wait']
     x-muster: { MinReadySec: 0 }
 `,
 };

@@ -32,8 +32,26 @@ export const dataBackupsResponse = snapshotResponse('DataBackups', {
       lastSuccess: nullable(uint({ description: 'When it began, in ms since the epoch.' })),
       result: nullable(Type.String({ description: 'Of the latest run, as in `/v1/timers`.' })),
       units: stringList('The units that share its machine and its backup, including itself.'),
+      omitted: Type.Optional(stringList('Their data that the backup leaves out.')),
     }),
   ),
+});
+
+export const leftDataResponse = snapshotResponse('LeftData', {
+  entries: objectList('One for each unit and machine that it has left.', {
+    unit: Type.String(),
+    machine,
+    hostname: nullable(Type.String()),
+    at: uint({ description: 'When it left, in ms since the epoch.' }),
+    paths: stringList('The directories and volumes.'),
+  }),
+});
+
+export const metadataPlanResponse = namedObject('MetadataPlan', {
+  warnings: objectList('The units that would stop or lose their data.', {
+    unit: Type.String(),
+    message: Type.String(),
+  }),
 });
 
 export const dataRestoreQuery = Type.Object({

@@ -198,7 +198,15 @@ export const { encode: encodePlacement, parse: parsePlacement } = namedCodec<Pla
       field.object({ attempts: field.count, machines: field.texts, unitRevision: field.count }),
     ),
     hash: field.optional(field.text),
-    left: field.optional(field.objects({ machine: field.text, at: field.optional(field.count) })),
+    left: field.optional(
+      field.objects({
+        machine: field.text,
+        at: field.optional(field.count),
+        data: field.optional(
+          field.object({ paths: field.texts, hostname: field.optional(field.text) }),
+        ),
+      }),
+    ),
   },
 );
 

@@ -1,4 +1,4 @@
-import { processActivityOf, isActive, isServing, parseUnitName } from '@muster/core';
+import { processActivityOf, isActive, isServing, parseUnitName, unitFactsIn } from '@muster/core';
 import type { MoveOrder, PlannedMove, RequestedMove } from '@muster/core';
 import type { UnitSpec } from '../hosts/unit-spec.ts';
 import type { Host } from '../hosts/host.ts';
@@ -79,7 +79,7 @@ function mayBeMoved(model: Model, name: string): boolean {
   const unit = specs.get(name);
   if (unit === undefined || unsettled.has(name) || failing.has(name)) return false;
   const { isGlobal, isSticky, machineId } = unit.requirements;
-  if (isGlobal || isSticky || machineId !== null) return false;
+  if (isGlobal || isSticky || machineId !== null || hasDataToKeep(model, unit)) return false;
   const machine = holderOf(snapshot, name)?.machine;
   const reporting = [...(snapshot.states.get(name)?.keys() ?? [])];
   if (machine === undefined || reporting.some((each) => each !== machine)) return false;
@@ -88,6 +88,11 @@ function mayBeMoved(model: Model, name: string): boolean {
   const activity = processActivityOf(state);
   if (!isLaunched(model, name)) return activity === 'stopped';
   return activity === 'running' && isServing(state);
+}
+
+/** Whether a move would part the unit from data, which no better placement is worth. */
+export function hasDataToKeep({ snapshot }: Model, { name, hash }: UnitSpec): boolean {
+  return unitFactsIn(snapshot, name, hash).dataToKeep.length > 0;
 }
 
 /**

@@ -17,7 +17,7 @@ import type { Model } from '../model/model.ts';
 import { movingUnits } from '../model/stored-moves.ts';
 import { instancesOf } from '../model/workload.ts';
 import { affinityGroupOf, decideMove } from '../moves/decide-move.ts';
-import { initialMoveFields, moveOrderFor } from '../moves/move-group.ts';
+import { hasDataToKeep, initialMoveFields, moveOrderFor } from '../moves/move-group.ts';
 import { isFailing } from '../reboots/health.ts';
 
 /** A canary may always get this many units, however few the other machines have. */
@@ -143,6 +143,7 @@ function moveOneOf(
     if (model.hosts.get(to)?.placed.has(name) === true) return null;
     const group = affinityGroupOf(model, unit, from);
     if (moveOrderFor(group) !== 'successor-first' || isFailing(model, name, from.id)) continue;
+    if (group.some((each) => hasDataToKeep(model, each))) continue;
     const budget = { refusal: () => ({ reason: '', isFinal: true }), spend: () => undefined };
     const decision = decideMove(model, group, from, { budget, busy, isTarget: (id) => id === to });
     mayGoLater ||= decision.type === 'waits';

@@ -26,7 +26,7 @@ import type {
 import { assignmentsOf, failuresToStore } from './plan-state.ts';
 import type { DesiredPlacements, PlanState } from './plan-state.ts';
 import { leavingAssignment, mustAwaitStopReport } from './leaving.ts';
-import { nextMachineHistory, placementMachines } from './left-machines.ts';
+import { nextMachineHistory, placementMachines, withLeftData } from './left-machines.ts';
 import { isLoadedOrLaunched, isWanted, reportedState } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { fileChangeNeedsRestart, withAssignedFileHash } from '../model/rolling-units.ts';
@@ -103,7 +103,7 @@ export function addPlacementChange(plan: PlanState, name: string, wanted: Desire
     placementRevision: placement?.modRevision ?? 0,
     assign,
     withdraw,
-    placement: placementOf(name, { machines, failures, hash }, left),
+    placement: placementOf(name, { machines, failures, hash }, withLeftData(snapshot, name, left)),
     ...(whileAbsent.length === 0 ? {} : { whileAbsent }),
     ...(whileShutDown.size === 0 ? {} : { whileShutDown }),
     ...(isNewSomewhere ? { lastCordon: snapshot.lastCordon } : {}),

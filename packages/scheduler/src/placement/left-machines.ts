@@ -1,4 +1,11 @@
-import type { Placement } from '@muster/core';
+import {
+  currentFileOf,
+  dataMoveHelperPrefix,
+  dataRestoreHelperPrefix,
+  optionValues,
+  unitFactsIn,
+} from '@muster/core';
+import type { ClusterSnapshot, Placement } from '@muster/core';
 
 const maxLeft = 4;
 
@@ -15,6 +22,44 @@ export function nextMachineHistory(
     .filter(({ machine }) => !staying.has(machine))
     .slice(-maxLeft);
   return left.length === 0 ? undefined : left;
+}
+
+/** Notes the data that a unit leaves on its machine now, unless a move or restore brings them along. */
+export function withLeftData(
+  snapshot: ClusterSnapshot,
+  unit: string,
+  left: Placement['left'],
+): Placement['left'] {
+  const noted = left?.map((entry) => {
+    const copy = snapshot.assignments.get(unit)?.get(entry.machine);
+    if (copy === undefined || copy.role === 'successor') return entry;
+    const { isGlobal, dataToKeep: paths } = unitFactsIn(snapshot, unit, copy.hash);
+    if (isGlobal || paths.length === 0) return entry;
+    const pin = snapshot.pins.get(unit);
+    const pinned = pin?.machine === entry.machine ? pin.hostname : undefined;
+    const hostname = snapshot.machines.get(entry.machine)?.hostname ?? pinned;
+    return { ...entry, data: { paths, ...(hostname !== undefined && { hostname }) } };
+  });
+  if (!noted?.some(({ data }) => data) || !getsItsData(snapshot, unit)) return noted;
+  return noted.map(({ data: _data, ...entry }) => entry);
+}
+
+/** Whether a move with data or the restore of a snapshot is under way, in the leader or in musterctl. */
+function getsItsData(snapshot: ClusterSnapshot, unit: string): boolean {
+  const operation = [...snapshot.dataOperations.values()].find(
+    ({ units, result }) => result === undefined && units.includes(unit),
+  );
+  if (operation !== undefined) return operation.snapshot !== 'empty';
+  return [...snapshot.units.keys()]
+    .filter(
+      (name) => name.startsWith(dataMoveHelperPrefix) || name.startsWith(dataRestoreHelperPrefix),
+    )
+    .map((name) => currentFileOf(snapshot, name))
+    .some(
+      (file) =>
+        file.options.some(({ value }) => value === unit) &&
+        !optionValues(file, 'X-Restore', 'Snapshot').includes('empty'),
+    );
 }
 
 /** Returns the machines and roles of these copies, in the order in which a placement stores them. */

@@ -5,7 +5,10 @@ import type { DrainProgressBody } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
+import { yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
 import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
+import { confirmDataWarnings, drainDataWarnings } from '../../output/left-data.ts';
 import { withMachineLabels } from '../../output/machine-label.ts';
 import { textFormatOption } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
@@ -17,7 +20,7 @@ import {
 import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
 import { printLastHealthyVersionNotice } from '../../units/notices.ts';
 
-interface Options extends OutputOptions, WaitOptions {
+interface Options extends ConfirmOptions, OutputOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
   readonly strict?: boolean;
@@ -33,6 +36,7 @@ export function defineDrainVerb(verb: Command, context: CommandContext): void {
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--strict', 'fail if units that are not global keep running there')
     .option('--no-block', 'do not wait for the result')
+    .addOption(yesOption())
     .addOption(textFormatOption())
     .action((name: string, options: Options) => drain(context, name, options));
 }
@@ -50,13 +54,14 @@ async function drain(
   const sticky = (await client.pins()).filter((pin) => pin.machine === machine);
   const hintFor = ({ units }: DrainProgressBody): string[] =>
     units.some(({ unit }) => sticky.some((pin) => pin.unit === unit)) ? [stickyHint] : [];
+  const plan = await client.drainStatus(machine, { isForced: force });
   if (dryRun) {
-    const plan = await client.drainStatus(machine, { isForced: force });
     const lines = () => [...planLines(plan, nameOf), ...hintFor(plan)];
     await printResult(plan, lines);
     if (strict) throwIfLeftRunning(plan, nameOf);
     return;
   }
+  await confirmDataWarnings(terminal, options, drainDataWarnings(plan, nameOf(machine)));
   const begun = await client.drain(machine, force ? { force } : {});
   if (!begun.isPresent) terminal.printError(`warning: machine ${machine} is not present now`);
   printLastHealthyVersionNotice(terminal, begun);

@@ -2,6 +2,9 @@ import type { Command } from 'commander';
 import { UsageError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine } from '../../connection/find-machine.ts';
+import { yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
+import { confirmDataWarnings } from '../../output/left-data.ts';
 import { machineLabel } from '../../output/machine-label.ts';
 import { textFormatOption } from '../../output/print-data.ts';
 
@@ -10,21 +13,23 @@ export function defineMetadataVerb(metadata: Command, context: CommandContext): 
   const machine = 'machine id (the beginning is enough), host name or address';
   metadata
     .command('set')
+    .addOption(yesOption())
     .addOption(textFormatOption())
     .description("set keys; they override the machine's configuration")
     .argument('<machine>', machine)
     .argument('<key=value...>')
-    .action((id: string, pairs: string[]) =>
-      patch(context, id, Object.fromEntries(pairs.map(parsePair))),
+    .action((id: string, pairs: string[], options: ConfirmOptions) =>
+      patch(context, id, Object.fromEntries(pairs.map(parsePair)), options),
     );
   metadata
     .command('remove')
+    .addOption(yesOption())
     .addOption(textFormatOption())
     .description("remove keys, including those from the machine's configuration")
     .argument('<machine>', machine)
     .argument('<key...>')
-    .action((id: string, keys: string[]) =>
-      patch(context, id, Object.fromEntries(keys.map((key) => [key, null]))),
+    .action((id: string, keys: string[], options: ConfirmOptions) =>
+      patch(context, id, Object.fromEntries(keys.map((key) => [key, null])), options),
     );
 }
 
@@ -32,9 +37,13 @@ async function patch(
   { connect, terminal, printResult }: CommandContext,
   machine: string,
   change: Readonly<Record<string, string | null>>,
+  options: ConfirmOptions,
 ): Promise<void> {
   const client = connect();
   const id = await findMachine(client, machine);
+  const plan = await client.metadataPlan(id, change);
+  const warnings = (plan?.warnings ?? []).map(({ unit, message }) => `${unit}: ${message}`);
+  await confirmDataWarnings(terminal, options, warnings);
   const { metadata, isPresent } = await client.patchMetadata(id, change);
   const shown = Object.entries(metadata).map(([key, value]) =>
     value === null ? `${key} removed` : `${key}=${value}`,

@@ -4,14 +4,17 @@ import type { DrainProgressBody, RebootBegunBody, OsUpdatesBody } from '@muster/
 import { CommandFailedError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachines, machineArgHelp } from '../../connection/find-machine.ts';
+import { yesOption } from '../../output/confirm.ts';
+import type { ConfirmOptions } from '../../output/confirm.ts';
 import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
+import { confirmDataWarnings, drainDataWarnings } from '../../output/left-data.ts';
 import { textFormatOption } from '../../output/print-data.ts';
 import { waitMessageIntervalMs, pollOperationOrThrow } from '../../progress/poll-operation.ts';
 import type { WaitOptions } from '../../progress/poll-operation.ts';
 import { hostnameLookup, osUpdateReasonText } from '../../updates/update-lines.ts';
 import type { MachineOsUpdateRow } from '../../updates/update-lines.ts';
 
-interface Options extends WaitOptions {
+interface Options extends ConfirmOptions, WaitOptions {
   readonly dryRun?: boolean;
   readonly force?: boolean;
 }
@@ -28,6 +31,7 @@ export function defineRebootVerb(verb: Command, context: CommandContext): void {
     .option('--dry-run', 'only show what would become of their units')
     .option('--force', 'also stop running jobs, and ignore MaxUnavailable=')
     .option('--no-block', 'do not wait for the result')
+    .addOption(yesOption())
     .addOption(textFormatOption())
     .action(async (names: string[], options: Options) => {
       const client = context.connect();
@@ -40,6 +44,12 @@ export function defineRebootVerb(verb: Command, context: CommandContext): void {
 
 async function reboot(context: CommandContext, request: Request): Promise<void> {
   const { machines, nameOf, force = false, block } = request;
+  const warnings: string[] = [];
+  for (const machine of machines) {
+    const plan = await context.connect().drainStatus(machine, { isForced: force });
+    warnings.push(...drainDataWarnings(plan, nameOf(machine)));
+  }
+  await confirmDataWarnings(context.terminal, request, warnings);
   const begun: RebootBegunBody[] = [];
   for (const machine of machines) {
     begun.push(await context.connect().reboot(machine, force ? { force } : {}));
