@@ -324,3 +324,11 @@ const promise = 'under faults, a bad version reaches at most one machine and its
 
 test.each(seeds(0, 1))(`${promise}: seed %d`, withFaults);
 test.each(seeds(1, 19))(`[nightly] ${promise}: seed %d`, withFaults);
+
+test('a soak does not take a unit away from its data', async () => {
+  await begin('2');
+  await cluster.write('notes.service', `${service}StateDirectory=notes\n`);
+  await turnOn();
+  await cluster.until(async () => (await cluster.rollout())?.canary?.soakEndsAt != null);
+  expect((await cluster.rollout())?.canary?.notExercised).toEqual(['notes.service']);
+});

@@ -135,7 +135,7 @@ export class EmptyStartGuard implements Provider {
   async #untilMayStart(unit: string): Promise<void> {
     const { markers } = this.#options;
     for (let group = this.#groupOf(unit); group; group = this.#groupOf(unit)) {
-      if (this.#hasData(group)) return;
+      if (this.#hasData(group)) return markers.markStarted(group);
       const answer = await this.#findBackup(group);
       this.#stopped.signal.throwIfAborted();
       if (this.#groupOf(unit) === undefined || this.#hasData(group)) return;

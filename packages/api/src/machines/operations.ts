@@ -114,6 +114,7 @@ export const machineOperations: OperationsByPath = {
   },
   '/v1/machines/{id}/metadata-plan': {
     POST: {
+      isReadOnly: true,
       summary:
         'Returns what a change of metadata would mean for units with data. Nothing is written.',
       body: requests.metadataPatch,

@@ -251,3 +251,11 @@ test('a unit does not move back to a machine on which it failed', () => {
   cluster.settle();
   expect(movesOf(cluster)).toEqual([]);
 });
+
+test.each([
+  ['', 0],
+  ['Sticky=no', 2],
+])('units with data and "%s" make %i moves', (fleet, moves) => {
+  const cluster = settled(['m1'], named(4, `${fleet}\n[Service]\nStateDirectory=w%i`));
+  expect(movesOf(cluster.machine('m2'))).toHaveLength(moves);
+});
