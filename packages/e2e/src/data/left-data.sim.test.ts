@@ -42,15 +42,17 @@ test('a unit that gets its directory with a move has left no data', async () => 
   expect(await leftData()).toEqual([]);
 });
 
-test('a plan warns of a dropped directory, a destroyed unit and one that is pushed away', async () => {
+test('a plan warns of a dropped directory, a destroyed unit and one that follows another', async () => {
   await cluster.apply({ units: [db('')] });
   expect(await planText({ units: [db('', 'new')] })).toContain(
     'no longer uses its data in /var/lib/db',
   );
   expect(await planText({ units: [db('', 'db new')] })).not.toContain('no longer uses');
   expect(await planText({ destroy: true })).toMatch(/its data stay on \S+ in \/var\/lib\/db/);
-  const rival = service('rival', 'v1', 'MachineID=m1\nReplaces=db.service');
-  expect((await cluster.plan({ units: [rival] }, 'other')).others).toMatchObject([
+  await cluster.byHand(service('anchor', 'v1', 'MachineID=m1'));
+  await cluster.apply({ units: [db('MachineOf=anchor.service')] });
+  const anchor = service('anchor', 'v1', 'MachineID=m2');
+  expect((await cluster.plan({ units: [anchor], adopt: true }, 'other')).others).toMatchObject([
     { reason: expect.stringContaining('without its data') },
   ]);
 });

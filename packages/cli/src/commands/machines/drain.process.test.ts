@@ -108,7 +108,7 @@ test('drain and metadata warn of data that stay behind, and ask only on a termin
     ['reboot', m1],
     ['metadata', 'remove', m1, 'disk'],
   ])
-    expect((await cli().onTerminal('n\n', ...args)).out).toMatch(
+    expect(await cli().onTerminal('musterctl', args, {}, 'n\n')).toMatch(
       /warning: .*Go on.*nothing was changed/s,
     );
   expect(cli().cluster.store.value(key)).toBeNull();
