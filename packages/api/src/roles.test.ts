@@ -65,6 +65,7 @@ const forReaders = [
   'GET /v1/credentials/{credential}/restarts',
   'GET /v1/firewall',
   'GET /v1/homes',
+  'GET /v1/left-data',
   'GET /v1/names',
   'GET /v1/routes',
   'GET /v1/routes/ca',
