@@ -13,8 +13,7 @@ const inspectMinutes = {
   'announce-id': 2,
   reach: 2,
   'backup-contents': 2,
-  'cluster-snapshots': 5,
-  'data-snapshots': 5,
+  restic: 5,
   musterctl: 5,
 };
 

@@ -180,8 +180,7 @@ case $step in
   announce-id) announce_id "$@" ;;
   reach) reach "$@" ;;
   backup-contents) print_backup_contents ;;
-  cluster-snapshots) print_cluster_snapshots ;;
-  data-snapshots) print_data_snapshots "$@" ;;
+  restic) query_storage "$@" ;;
   musterctl) musterctl "$@" -o json ;;
   *)
     echo "unknown step: $step" >&2

@@ -1,7 +1,5 @@
 import { escapeControls, messageOf } from '@muster/core';
 import type { BackupContents } from '@muster/core/recovery';
-import { parseSnapshots } from '@muster/data';
-import type { DataSnapshot } from '@muster/data';
 import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import type { ResticEnv } from '../backups/read-restic-env.ts';
@@ -10,6 +8,7 @@ import { selectCluster, selectedCluster } from '../connection/logins.ts';
 import { confirm } from '../output/confirm.ts';
 import { askServer, joinOn, rememberPackages } from './host-steps.ts';
 import type { InstallationFiles } from './installation-files.ts';
+import { readLatestSnapshots } from './latest-snapshots.ts';
 import { refuse } from './plan.ts';
 import type { ClusterFacts } from './plan.ts';
 import { probeHost } from './probe.ts';
@@ -165,16 +164,8 @@ function assertNewMachineIds({ hosts }: Setup, { machines }: BackupContents): vo
 
 async function showPlan(setup: Restoration, contents: BackupContents): Promise<RestorePlan> {
   const { context, first, storage } = setup;
-  const snapshots = new Map<string, DataSnapshot>();
-  for (const { unit, project, lastSuccess } of contents.backedUp) {
-    context.terminal.progress(`reading the snapshots of ${unit}`);
-    // A project may have a repository of its own. The plan then says that it lacks the exact age.
-    const all = await first.host
-      .read('data-snapshots', { args: [project, unit], input: storage.text })
-      .then(parseSnapshots, () => null);
-    const latest = all?.findLast(({ cluster }) => cluster === contents.clusterId);
-    if (latest !== undefined && latest.at >= (lastSuccess ?? 0)) snapshots.set(unit, latest);
-  }
+  context.terminal.progress('reading the snapshots of the data');
+  const snapshots = await readLatestSnapshots(first.host, storage, contents);
   context.terminal.print(restorePlanLines(contents, snapshots, Date.now()).join('\n'));
   warn(context, restoreWarnings(contents, snapshots));
   return { contents, snapshots };
@@ -213,9 +204,13 @@ async function resumeCluster(setup: Restoration, contents: BackupContents): Prom
     host.change('musterctl', { args, input, onLine: step(host, text) });
   const failures: string[] = [];
   const noteFailure = (error: unknown): void => void failures.push(messageOf(error));
-  // The storage's keys may have changed since the backup.
+  // The storage's keys may have changed since the backup, or it may be a copy in another place.
   if (contents.hasStorage)
-    await run('checking the backup storage', ['backup-storage', 'set', '-'], storage.text);
+    await run(
+      'checking the backup storage',
+      ['backup-storage', 'set', '--force', '-'],
+      storage.text,
+    );
   await run('starting the units', ['accept', '--yes']);
   const added = newPackages.filter((name) => !contents.packages.includes(name));
   if (added.length > 0) await rememberPackages(host, added).catch(noteFailure);

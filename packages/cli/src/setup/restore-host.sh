@@ -45,19 +45,9 @@ print_backup_contents() {
   fi
 }
 
-print_cluster_snapshots() {
+query_storage() {
   use_storage
-  read_storage 45s snapshots --json --path /cluster.backup
-}
-
-print_data_snapshots() {
-  local project=$1 unit=$2 key
-  use_storage
-  key=$(read_storage 45s dump --path /projects.key latest projects.key)
-  RESTIC_PASSWORD=$(echo "$key $project" | sha256sum | cut -c -64)
-  RESTIC_REPOSITORY=${RESTIC_REPOSITORY%/}/project-$project/$unit
-  export RESTIC_PASSWORD RESTIC_REPOSITORY
-  read_storage 45s snapshots --json
+  read_storage 45s "$@"
 }
 
 # Takes the address, and other options of `musterctl restore`.

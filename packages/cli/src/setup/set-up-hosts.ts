@@ -126,8 +126,9 @@ async function changeSettings({ context, first, settingChanges }: Setup): Promis
 async function assertStorageHasNoCluster({ first, options }: Setup): Promise<void> {
   const { backup } = options.settings;
   if (backup === undefined || first.member !== null) return;
+  const args = ['snapshots', '--json', '--path', '/cluster.backup'];
   // A new storage has no repository yet, and setting it reports any other failure.
-  const json = await first.host.read('cluster-snapshots', { input: backup.text }).catch(() => null);
+  const json = await first.host.read('restic', { args, input: backup.text }).catch(() => null);
   if (json === null || (JSON.parse(json) ?? []).length === 0) return;
   refuse(
     [

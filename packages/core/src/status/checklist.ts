@@ -36,6 +36,7 @@ export const checklistCodes = Object.keys(checks);
 
 /** Lists what is not set up, including the items that `cluster set dismiss=` hides. */
 export function missingSetupOf(snapshot: ClusterSnapshot, now: number) {
+  if (snapshot.restore?.isTrial) return [];
   const dismissed = snapshot.policy?.dismiss ?? [];
   return Object.entries(checks).flatMap(([code, check]) => {
     const item = check(snapshot, now);

@@ -25,7 +25,7 @@ export async function readBackupContents(
       .filter(({ role, revoked }) => !isMachineRole(role) && revoked === undefined)
       .map(({ name }) => name),
     packages: records.policy?.packages ?? [],
-    hasStorage: Boolean(records.backupStorage),
+    hasStorage: records.backupStorage !== null,
     projects: [...records.projects.keys()].sort(),
     trialProjects: trial?.projects ?? null,
     ...unitsInBackup({ ...records, units }, now),
