@@ -100,7 +100,8 @@ beforeAll(async () => {
   await pushDebianImage(lab);
   await putFiles(lab, 1, files);
   await ctl(`cordon ${cluster.at(1).id}`);
-  for (const project of ['log', 'wiki']) {
+  // The slow project comes first, so that no first backup starts by itself before the tests.
+  for (const project of ['wiki', 'log']) {
     await ctl(`credential set ${project}-backup.env backup.env`);
     await ctl(`apply --yes --timeout 10m ${project}`);
   }
@@ -178,6 +179,8 @@ test('after the loss of their machine, one command brings each back', async () =
 
   expect(await ctl(`machine forget --yes ${cluster.at(2).id}`)).not.toContain('begin empty');
   expect(await ctl('data list wiki-db')).toMatch(/ stopped +\w+ +this/);
+  const file = '/var/lib/containers/storage/volumes/wiki_shared/_data/a';
+  expect(await lab.sh(1, `musterctl data get wiki-db ${file} </dev/null`)).toBe('kept');
   await expect(ctl('status --exit-code')).rejects.toThrow('musterctl data restore wiki-db.service');
   expect(await lab.sh(1, 'podman volume ls -q')).toBe('');
   await ctl('data restore --yes wiki-db');
