@@ -161,7 +161,7 @@ export type {
   OperatorMetadata,
   Metadata,
 } from './model/machine.ts';
-export type { ExistingDiskImage, LowDataDisk } from './model/machine.ts';
+export type { BackupFault, ExistingDiskImage, LowDataDisk } from './model/machine.ts';
 export { machineDisplayNames } from './model/machine-names.ts';
 export {
   drainStates,
@@ -521,6 +521,7 @@ export { unkeptVolumesOf } from './status/container-problems.ts';
 export { cannotExecuteProgram, missingProgramOf } from './status/missing-program.ts';
 export { concernsProject } from './status/project-problems.ts';
 export { stalledStartMs } from './status/service-problems.ts';
+export { currentBackupFaults, stoppedForBackup } from './status/data-backup-problems.ts';
 export { mergeTimerHistory } from './status/timer-history.ts';
 export { hostsFileLines } from './names/hosts-lines.ts';
 export { buildHostNameTable } from './names/name-table.ts';

@@ -9,7 +9,7 @@ import {
   readHaproxyVersion,
 } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
-import { listDiskImages, StartMarkers } from '@muster/data/machine';
+import { BackupSupervisor, listDiskImages, StartMarkers } from '@muster/data/machine';
 import { watchUfw } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
@@ -27,7 +27,7 @@ interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
   readonly updateMachine: MachineRecordUpdater;
 }
 
-/** Publishes problems with this machine's disks, clock, address and ufw, until the signal aborts. */
+/** Publishes problems with this machine's disks, backups, clock, address and ufw, until the signal aborts. */
 export async function watchMachineProblems(
   { running, registry, knownStore, leaseStore, status, clock, log }: DaemonContext,
   { api, agent, member, health, updateMachine }: WatchOptions,
@@ -64,8 +64,12 @@ export async function watchMachineProblems(
     watchDiskWritable({ ...disks, clock, log }, signal),
     watchClockSkew({ ...time, clock, log }, signal),
   ];
-  if (running.config.agent.manager === 'system')
-    watches.push(watchUfw({ clock, log, onChange: updateMachine }, signal));
+  if (running.config.agent.manager === 'system') {
+    const shared = { clock, log, onChange: updateMachine };
+    const openView = () => registry.units.cluster();
+    const backups = new BackupSupervisor({ ...shared, machine: running.machine.id, openView });
+    watches.push(watchUfw(shared, signal), backups.run(signal));
+  }
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {
     const { address } = membership;

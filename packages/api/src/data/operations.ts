@@ -1,7 +1,9 @@
 import {
   backupUnitsOf,
+  currentBackupFaults,
   currentFactsOf,
   mergeTimerHistory,
+  stoppedForBackup,
   unitsTiedTo,
   unitsWithBackup,
   backedUpDirectories,
@@ -138,6 +140,7 @@ function renderOperation(operation: DataOperation): DataOperationBody {
 }
 
 function renderBackups(snapshot: ClusterSnapshot, now: number): DataBackupsBody {
+  const faults = currentBackupFaults(snapshot);
   const backups = unitsWithBackup(snapshot).flatMap((unit) => {
     const policy = currentFactsOf(snapshot, unit).backup;
     if (policy === null) return [];
@@ -152,6 +155,8 @@ function renderBackups(snapshot: ClusterSnapshot, now: number): DataBackupsBody 
       result: history?.run?.result ?? null,
       units,
       omitted: dataOutside(snapshot, units, backedUpDirectories(snapshot, unit)),
+      stopped: stoppedForBackup(snapshot, unit).map((state) => state.unit),
+      faults: faults.filter((fault) => fault.unit === unit).map(({ code }) => code),
     };
   });
   return { revision: snapshot.revision, backups };

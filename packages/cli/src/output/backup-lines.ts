@@ -1,4 +1,4 @@
-import { hasTimerRunFailed, escapeControls, shortList } from '@muster/core';
+import { backupUnitsOf, hasTimerRunFailed, escapeControls, shortList } from '@muster/core';
 import type { DataBackupsBody } from '@muster/protocol';
 import { ageText } from './time-text.ts';
 
@@ -8,13 +8,16 @@ const maxLines = 5;
 
 /** Returns a text such as `last good backup 3h ago; the latest has failed`. */
 export function dataBackupText(
-  { lastSuccess, result, method, omitted = [] }: DataBackup,
+  { lastSuccess, result, method, stopped = [], faults = [], omitted = [] }: DataBackup,
   now: number,
 ): string {
   const parts = [
     lastSuccess === null ? 'no backup yet' : `last good backup ${ageText(lastSuccess, now)} ago`,
     result === 'running' && 'one is running',
     result !== null && hasTimerRunFailed({ result }) && 'the latest has failed',
+    stopped.length > 0 && `it has stopped ${stopped.join(', ')}`,
+    faults.includes('damaged') && 'the repository is damaged',
+    faults.includes('vanished') && 'earlier snapshots are gone',
     method === 'live' && 'may be inconsistent',
     omitted.length > 0 && `leaves out ${escapeControls(shortList(omitted))}`,
   ];
@@ -29,4 +32,14 @@ export function dataBackupLines(backups: readonly DataBackup[], now: number): st
     .map((backup) => `  Data of ${backup.unit}: ${dataBackupText(backup, now)}`);
   const more = backups.length - lines.length;
   return more > 0 ? [...lines, `  and ${more} more: musterctl data list`] : lines;
+}
+
+/** Returns a line for `explain` if a backup has stopped the unit. */
+export function backupStopLines(backups: readonly DataBackup[], name: string): string[] {
+  return backups
+    .filter(({ stopped }) => stopped?.includes(name))
+    .map(
+      ({ unit }) =>
+        `  A backup has stopped it. To give that up: musterctl stop ${backupUnitsOf(unit).job}`,
+    );
 }

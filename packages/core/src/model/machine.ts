@@ -6,6 +6,14 @@ import type { UncheckedStart } from './backup-group.ts';
 
 export type Metadata = Readonly<Record<string, string>>;
 
+export interface BackupFault {
+  /** The unit with `Backup=`. */
+  readonly unit: string;
+  /** `failed`, `unverified`, `damaged` or `vanished`. A later version may have more. */
+  readonly code: string;
+  readonly reason?: string | undefined;
+}
+
 /**
  * The resources of a machine. An absent value is not known, and the scheduler sets no limit for
  * that resource.
@@ -108,6 +116,8 @@ export interface Machine {
   readonly isBelowDiskReserve?: true | undefined;
   /** Absent if no file system with the data of units is nearly full. */
   readonly lowDataDisks?: readonly LowDataDisk[] | undefined;
+  /** Absent if nothing is wrong with the backups that this machine takes. */
+  readonly backupFaults?: readonly BackupFault[] | undefined;
   /** The images of `DiskMax=`, including those that no unit uses. Absent if it never had one. */
   readonly diskImages?: readonly ExistingDiskImage[] | undefined;
   readonly uncheckedStarts?: readonly UncheckedStart[] | undefined;

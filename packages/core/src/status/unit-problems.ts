@@ -14,6 +14,7 @@ import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { explainFailure, describeFailedOutcome, needsAttention } from './failure-phrases.ts';
 import type { ProblemFinder, CopyStateWithCondition } from './finding.ts';
 import { cannotExecuteProgram, missingProgramOf } from './missing-program.ts';
+import { explainedBackupJobs } from './data-backup-problems.ts';
 import { mergeTimerHistory } from './timer-history.ts';
 
 /** The verb in the title of each condition's finding. */
@@ -34,10 +35,16 @@ export function conditionProblemFinder(
   condition: keyof typeof verbs,
   { isRefused = false } = {},
 ): ProblemFinder {
-  const isMeant = (copy: CopyStateWithCondition): boolean =>
-    copy.condition === condition && needsAttention(copy) && (copy.problem !== null) === isRefused;
+  const isMeantIn = (snapshot: ClusterSnapshot) => {
+    const explained = isRefused ? [] : explainedBackupJobs(snapshot);
+    return (copy: CopyStateWithCondition): boolean =>
+      copy.condition === condition &&
+      needsAttention(copy) &&
+      (copy.problem !== null) === isRefused &&
+      !explained.includes(copy.unit);
+  };
   return ({ snapshot, copies }) =>
-    alike(copies.filter(isMeant), failureKind).map(([subject, group]) => {
+    alike(copies.filter(isMeantIn(snapshot)), failureKind).map(([subject, group]) => {
       const [first] = group;
       const { unit, machine } = first;
       const state = snapshot.states.get(unit)?.get(machine);
@@ -133,6 +140,7 @@ function clause(unit: string, units: number, [one, several]: Verbs): string {
 export const findFailedTimerJobs: ProblemFinder = ({ snapshot, copies, now }) => {
   if (snapshot.timers.size === 0) return [];
   const shown = new Set(copies.filter(needsAttention).map(({ unit }) => unit));
+  for (const job of explainedBackupJobs(snapshot)) shown.add(job);
   const failed = [...snapshot.timers.keys()].sort().flatMap((timer) => {
     const unit = snapshot.units.get(timer);
     const run = mergeTimerHistory(snapshot, timer, now)?.run;

@@ -1,7 +1,11 @@
 import { findClusterProblems, forgetMachine } from '@muster/api';
 import { backedUpDirectories } from '@muster/core';
+import type { ClusterSnapshot, UnitState } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import { planDataRestore } from '../../../api/src/data/plan-data-restore.ts';
+import { dueBackupDuty } from '../../../data/src/machine/backup-duties.ts';
+import { backupFaultsOf } from '../../../data/src/machine/backup-records.ts';
+import type { BackupRecord } from '../../../data/src/machine/backup-records.ts';
 import { ProjectCluster, service, template } from '../projects/project-cluster.ts';
 
 jest.setTimeout(120_000);
@@ -143,4 +147,87 @@ test('after machine forget, only the units with a backup wait', async () => {
   expect(plan()).toMatchObject({ sticky: [db.name, web.name], from: null });
   expect(snapshot.machines.has(plan().machine)).toBe(true);
   expect(() => plan(lost)).toThrow('would have no machine');
+});
+
+describe('a unit with BackupStop=yes', () => {
+  const day = 24 * 60;
+  const blank: BackupRecord = {
+    attempts: 0,
+    attemptedAt: 0,
+    stops: 0,
+    wasBackedUp: false,
+    verifiedWeek: 0,
+    isDamaged: false,
+    hasVanished: false,
+    error: null,
+    verifyError: null,
+  };
+  let snapshot: ClusterSnapshot;
+  let machine: string;
+  let start: number;
+
+  function report(unit: string, changes: Partial<UnitState>): void {
+    const states = new Map(snapshot.states.get(unit));
+    for (const [id, state] of states) states.set(id, { ...state, ...changes });
+    snapshot = { ...snapshot, states: new Map(snapshot.states).set(unit, states) };
+  }
+
+  function dutyAfter(minutes: number, record: Partial<BackupRecord> = {}, musterdStartedAt = 0) {
+    const situation = { snapshot, machine, now: start + minutes * 60_000, musterdStartedAt };
+    return dueBackupDuty(situation, db.name, { ...blank, attemptedAt: start, ...record });
+  }
+
+  const problemsAfter = (minutes: number) =>
+    findClusterProblems(
+      { snapshot, now: start + minutes * 60_000, silentSince: null },
+      createExplainer(),
+    );
+
+  beforeEach(async () => {
+    await cluster.apply({ units: [service('db', 'v1', sticky('Backup=yearly\nBackupStop=yes'))] });
+    snapshot = await cluster.snapshot();
+    machine = snapshot.pins.get(db.name)?.machine ?? '';
+    start = cluster.clock.now();
+    report(db.name, { since: start });
+    report('db-backup.timer', { timer: { stamp: start } });
+  });
+
+  test('gets a first backup, but not from an upgrade or with a stopped timer', () => {
+    expect([dutyAfter(1), dutyAfter(3)]).toEqual([null, 'first-backup']);
+    expect(dutyAfter(3, {}, start + 1)).toBeNull();
+    report('db-backup.timer', { activeState: 'inactive', subState: 'dead' });
+    expect(dutyAfter(3)).toBeNull();
+  });
+
+  test('is retried after growing pauses, and stopped only once more', () => {
+    expect(dutyAfter(6, { attempts: 1, stops: 1 })).toBe('retry');
+    expect(dutyAfter(6, { attempts: 2 })).toBeNull();
+    expect(dutyAfter(121, { attempts: 50 })).toBe('retry');
+    expect(dutyAfter(day, { attempts: 2, stops: 2 })).toBeNull();
+    expect(dutyAfter(day, { attempts: 1, isDamaged: true })).toBeNull();
+  });
+
+  test('is verified between rare backups', () => {
+    const record = { wasBackedUp: true, verifiedWeek: Math.floor(start / (7 * day * 60_000)) };
+    expect([dutyAfter(2 * day, record), dutyAfter(9 * day, record)]).toEqual([null, 'verify']);
+  });
+
+  test('is a problem after two minutes of its stop', () => {
+    report('db-backup.service', { activeState: 'activating', subState: 'start' });
+    expect(problemsAfter(3)).toEqual([]);
+    report(db.name, { activeState: 'inactive', subState: 'dead', result: null });
+    expect(problemsAfter(1)).toEqual([]);
+    expect(problemsAfter(3)).toMatchObject([{ code: 'data-backup-downtime', units: [db.name] }]);
+  });
+
+  test('has one problem for a failure, with the reason but no password', () => {
+    const error = 'Get "https://kim:se@cret@host/a?sig=secret": refused';
+    const backupFaults = backupFaultsOf(new Map([[db.name, { ...blank, error }]]));
+    const machines = new Map([...snapshot.machines].map(([id, m]) => [id, { ...m, backupFaults }]));
+    snapshot = { ...snapshot, machines };
+    report('db-backup.service', { activeState: 'failed', subState: 'failed', result: 'exit-code' });
+    expect(problemsAfter(0)).toMatchObject([
+      { code: 'data-backup-failed', why: 'Get "https://host/a": refused', machines: [machine] },
+    ]);
+  });
 });

@@ -33,6 +33,8 @@ export const dataBackupsResponse = snapshotResponse('DataBackups', {
       result: nullable(Type.String({ description: 'Of the latest run, as in `/v1/timers`.' })),
       units: stringList('The units that share its machine and its backup, including itself.'),
       omitted: Type.Optional(stringList('Their data that the backup leaves out.')),
+      stopped: Type.Optional(stringList('The units that are stopped for a copy now.')),
+      faults: Type.Optional(stringList('Any of `failed`, `unverified`, `damaged` and `vanished`.')),
     }),
   ),
 });

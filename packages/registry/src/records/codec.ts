@@ -14,6 +14,7 @@ import type {
   Capacity,
   JsonFields,
   MachineLoss,
+  BackupFault,
   ExistingDiskImage,
   LowDataDisk,
   Machine,
@@ -276,6 +277,13 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   isBelowDiskReserve: field.trueOrAbsent,
   lowDataDisks: field.optional(
     field.objects<LowDataDisk>({ path: field.text, lacks: field.text, units: field.texts }),
+  ),
+  backupFaults: field.optional(
+    field.objects<BackupFault>({
+      unit: field.text,
+      code: field.text,
+      reason: field.optional(field.text),
+    }),
   ),
   diskImages: field.optional(
     field.objects<ExistingDiskImage>({

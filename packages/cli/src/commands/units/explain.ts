@@ -6,6 +6,7 @@ import type { PlacementExplainBody } from '@muster/protocol';
 import { CommandFailedError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import type { CommandContext } from '../../connection/context.ts';
+import { backupStopLines } from '../../output/backup-lines.ts';
 import { explanationLines } from '../../output/explanation-lines.ts';
 import { machineLabeler } from '../../output/machine-label.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
@@ -68,8 +69,12 @@ async function print(
   if (explanations.length === 0) return;
   const machineOf = machineLabeler(await connect().machines(), full);
   const { hasColour } = terminal;
+  const backups = await connect().dataBackups();
   const texts = explanations.map((each) =>
-    explanationLines(each, { machineOf, full, hasColour }).join('\n'),
+    [
+      ...explanationLines(each, { machineOf, full, hasColour }),
+      ...backupStopLines(backups, each.unit),
+    ].join('\n'),
   );
   terminal.print(texts.join('\n\n'));
 }
