@@ -99,8 +99,13 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'A project has fewer instances than its directory wants, because some were destroyed by hand. Stopped instances and jobs are not reported.',
   'data-restore-unfinished':
     '`musterctl data restore` has stopped units and has not started them again, or it waits for something. `musterctl data status` has the details.',
+  'data-backup-downtime': '`BackupStop=yes` has kept a service down for more than two minutes.',
+  'data-backup-damaged':
+    'The repository of a unit with `Backup=` is [damaged or has vanished](../../guides/data-backups.md#verification-and-repair).',
+  'data-backup-failed':
+    'A backup or its verification [has failed](../../guides/data-backups.md#when-a-backup-fails). A job that ends without giving a reason is `unit-failed` or `job-failed`.',
   'data-backup-overdue':
-    'The timer of a unit with `Backup=` is missing, is stopped or does not fire, or its job has run for more than 6 hours. A failed backup is `unit-failed` or `job-failed`.',
+    'The timer of a unit with `Backup=` is missing, is stopped or does not fire, or its job has run for more than 6 hours.',
   'data-missing':
     'A unit has a backup, but its machine lacks the data. It [waits for `musterctl data restore`](../../guides/data-backups.md#when-the-data-are-missing).',
   'data-start-unchecked':

@@ -65,6 +65,7 @@ export function planWarningFinder(
     ...leftDataWarnings(draft, change, hashes.get(change.unit)),
     ...deletedVolumeWarnings(draft, change),
     ...backupWarnings(draft, change.unit, hashes.get(change.unit)),
+    ...renamedBackupWarnings(draft, change.unit),
     ...ofDestroy(change.unit),
     ...(hashes.has(change.unit) ? ofSharedData(change.unit) : []),
     ...(peers.get(change.unit) ?? []),
@@ -83,6 +84,15 @@ function backupWarnings({ snapshot, wanted, project }: RevisionDraft, unit: stri
     return missingStorageWarnings(snapshot, project.name);
   const before = hash && unitFactsIn(snapshot, unit, snapshot.units.get(unit)?.hash ?? '').backup;
   return before ? ['its backups end: the snapshots stay, but a restore needs Backup= again'] : [];
+}
+
+function renamedBackupWarnings({ snapshot, pins }: RevisionDraft, unit: string): string[] {
+  return (pins.get(unit)?.inheritedFrom ?? [])
+    .filter((old) => unitFactsIn(snapshot, old, snapshot.units.get(old)?.hash ?? '').backup)
+    .map(
+      (old) =>
+        `the snapshots so far stay under the old name: musterctl data restore ${unit} --from ${old}`,
+    );
 }
 
 function deletedVolumeWarnings({ snapshot }: RevisionDraft, change: PlannedUnitChangeBody) {

@@ -40,6 +40,6 @@ export function backupStopLines(backups: readonly DataBackup[], name: string): s
     .filter(({ stopped }) => stopped?.includes(name))
     .map(
       ({ unit }) =>
-        `  A backup has stopped it. To give that up: musterctl stop ${backupUnitsOf(unit).job}`,
+        `  note: a backup has stopped it. To give that up: musterctl stop ${backupUnitsOf(unit).job}`,
     );
 }

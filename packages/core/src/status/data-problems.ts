@@ -16,12 +16,12 @@ const overdueMs = 6 * 3_600_000;
 /** A new secret has this long to reach its machines. */
 const deliveryMs = 60_000;
 
-/** Finds backups that do not run. A run that fails is reported like that of any other job. */
+/** Finds backups that do not run. */
 export const findOverdueDataBackups: ProblemFinder = ({ snapshot, now }) =>
   unitsWithBackup(snapshot).flatMap((unit) => {
     const machines = [...(snapshot.states.get(unit)?.keys() ?? [])];
     const isWanted = machines.length > 0 && snapshot.units.get(unit)?.desiredState !== 'inactive';
-    const cause = isWanted ? whyOverdue(snapshot, unit, now) : null;
+    const cause = isWanted && !snapshot.restore?.isTrial ? whyOverdue(snapshot, unit, now) : null;
     if (cause === null) return [];
     const [why, remedy] = cause;
     const title = `The data of ${unit} are not being backed up`;

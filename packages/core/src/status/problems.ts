@@ -3,6 +3,11 @@ import { knowsFeature } from '../model/feature-versions.ts';
 import { isRestorePending } from '../recovery/restore.ts';
 import { shortList } from '../text/first-few.ts';
 import {
+  findDamagedDataBackups,
+  findFailedDataBackups,
+  findLongBackupStops,
+} from './data-backup-problems.ts';
+import {
   findMismatchedDiskImages,
   findOverdueDataBackups,
   findUnfinishedDataRestores,
@@ -153,6 +158,7 @@ const finders = {
   'units-kept': findKeptUnits,
   'credential-kept': findKeptCredentials,
   'data-missing': findUnitsAwaitingRestore,
+  'data-backup-downtime': findLongBackupStops,
   'unit-failed': conditionProblemFinder('failed'),
   'unit-refused': conditionProblemFinder('failed', { isRefused: true }),
   'unit-flapping': conditionProblemFinder('flapping'),
@@ -206,6 +212,8 @@ const finders = {
         causedBy: stuckAt?.unit ?? null,
       })),
   // These come last, so that no stuck rollout is taken for their consequence.
+  'data-backup-damaged': findDamagedDataBackups,
+  'data-backup-failed': findFailedDataBackups,
   'data-backup-overdue': findOverdueDataBackups,
   'data-start-unchecked': findUncheckedStarts,
   'disk-image-mismatch': findMismatchedDiskImages,
