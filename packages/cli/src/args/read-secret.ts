@@ -10,8 +10,13 @@ const pasteMs = 100;
 /**
  * Reads the exact bytes of a file or a pipe. At a terminal it asks for one line, without an echo.
  * @param file - `-` is standard input
+ * @param subject - what the errors call the content
  */
-export async function readSecret(name: string, file: string): Promise<Buffer> {
+export async function readSecret(
+  name: string,
+  file: string,
+  subject = `the value of ${name}`,
+): Promise<Buffer> {
   if (file === '-' && process.stdin.isTTY) return Buffer.from(await askHidden(name));
   const pieces: Buffer[] = [];
   let size = 0;
@@ -25,11 +30,11 @@ export async function readSecret(name: string, file: string): Promise<Buffer> {
   } catch (cause) {
     // The message omits the path, because the user may have passed the secret by mistake.
     throw new UsageError(
-      `cannot read the file with the value of ${name}: ${describeFsError(cause).text.replaceAll(`'${file}'`, 'it')}`,
+      `cannot read the file with ${subject}: ${describeFsError(cause).text.replaceAll(`'${file}'`, 'it')}`,
     );
   }
   if (size <= maxCredentialBytes) return Buffer.concat(pieces);
-  throw new UsageError(`the value of ${name} is larger than 1 MiB, and systemd allows no more`);
+  throw new UsageError(`${subject} is larger than 1 MiB, and systemd allows no more`);
 }
 
 function askHidden(name: string): Promise<string> {

@@ -132,7 +132,9 @@ async function readAssignments(context: CommandContext, words: string[]): Promis
 async function readImport(context: CommandContext, file = '-'): Promise<Variables> {
   if (file === '-' && process.stdin.isTTY)
     throw new UsageError('name the file to import, such as .env');
-  const { variables, warnings, refusal } = readDotenv(await readSecret('the variables', file));
+  const { variables, warnings, refusal } = readDotenv(
+    await readSecret('.env', file, 'the list of variables'),
+  );
   const source = file === '-' ? 'standard input' : escapeControls(file);
   if (refusal !== undefined)
     throw new UsageError(
