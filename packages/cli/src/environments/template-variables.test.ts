@@ -7,7 +7,7 @@ test('an import leaves out every variable that it could override in a template',
   const names = readdirSync(root, { recursive: true, encoding: 'utf8' })
     .filter((path) => /\.(?:service|container)$/.test(path))
     .map((path) => readFileSync(resolve(root, path), 'utf8'))
-    .filter((text) => text.includes('/run/credstore/my-app-env'))
+    .filter((text) => text.includes('{{variables}}'))
     .flatMap((text) => text.match(/(?<=^Environment=).*/gm) ?? [])
     .flatMap(splitArguments)
     .map((word) => word.replace(/=.*/, ''));
