@@ -22,7 +22,7 @@ export function projectBackupVariables(
 ): ResticVariables {
   const { RESTIC_REPOSITORY: repository = '' } = variables;
   // These backends separate the bucket from the path with a colon.
-  const separator = /^(?:b2|gs|azure):[^:]*$/.test(repository) ? ':' : '/';
+  const separator = /^(?:b2|gs|azure|swift):[^:]*$/.test(repository) ? ':/' : '/';
   const parent = /[:/]$/.test(repository) ? repository : repository + separator;
   return {
     ...variables,

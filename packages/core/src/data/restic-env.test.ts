@@ -32,7 +32,7 @@ test.each([
   ['rest:https://kim:p@ss@host/', 'rest:https://host', 'project-shop'],
   ['s3:host/bucket', 's3:host/bucket', '/project-shop'],
   ['sftp:kim@host:', 'sftp:kim@host:', 'project-shop'],
-  ['b2:bucket', 'b2:bucket', ':project-shop'],
+  ['b2:bucket', 'b2:bucket', ':/project-shop'],
 ])('%s is shown as %s, and has the projects below it', (RESTIC_REPOSITORY, shown, suffix) => {
   const variables = { RESTIC_REPOSITORY };
   expect(resticLocationOf(variables)).toBe(shown);

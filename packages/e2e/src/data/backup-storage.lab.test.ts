@@ -44,6 +44,10 @@ beforeAll(async () => {
   await Cluster.up(2, { ...longLease, servers: 1, system: 'podman', binds: [mirror] }, lab);
   s3 = await StorageServer.start(lab, 's3');
   sftp = await StorageServer.start(lab, 'sftp');
+  // With its low priority, the job would wait for all other tests on this computer.
+  await putFiles(lab, 2, {
+    '/etc/systemd/system/db-backup.service.d/nice.conf': '[Service]\nNice=0\n',
+  });
   await putFiles(lab, 1, {
     '/srv/shop/muster.yaml': 'project: shop\n',
     '/srv/shop/db.service': db,

@@ -44,7 +44,7 @@ export class OffsiteBackups {
 
   /** Takes a backup if one is due. @throws if etcd fails; other failures are stored there */
   async pass(signal: AbortSignal): Promise<void> {
-    const { units, clock } = this.#options;
+    const { units, clock, log } = this.#options;
     const snapshot = (await units.cluster()).snapshot();
     if (snapshot.backupStorage === null || backupPauseOf(snapshot) !== null) return;
     if (!isRequested(snapshot.backupStorage) && clock.monotonic() < this.#checkAt) return;
@@ -52,17 +52,21 @@ export class OffsiteBackups {
     const setting = await units.backupStorage.read();
     if (setting === null) return;
     const { storage, secrets } = setting;
-    const version = await this.#versionOf(snapshot);
     const isCurrent =
-      storage.saved?.version === version && !this.#isOlder(storage.saved, clusterBackupIntervalMs);
+      storage.saved?.version === (await this.#versionOf(snapshot)) &&
+      !this.#isOlder(storage.saved, clusterBackupIntervalMs);
     if (isCurrent && !isRequested(storage) && storage.failure === undefined) return;
+    // The backup should have the secrets, but a damaged one must not prevent it.
+    await syncBackupSecrets(units, snapshot, clock.now()).catch((err: unknown) =>
+      log.warn({ err }, 'cannot update the backup secrets of projects'),
+    );
+    const version = await this.#versionOf(snapshot);
     const restic = this.#options.openRestic(secrets.variables, signal);
     const outcome = await this.#attempt(restic, { snapshot, storage, version }, signal);
     // The pause doubles with each failure.
     const failingMs = outcome.failure === undefined ? 0 : clock.now() - outcome.failure.since;
     this.#checkAt = clock.monotonic() + Math.min(Math.max(failingMs, minuteMs), hourMs);
     await this.#record(storage, outcome);
-    await syncBackupSecrets(units, (await units.cluster()).snapshot(), clock.now());
   }
 
   async #versionOf({ restore, notify, policy, firewall }: ClusterSnapshot): Promise<string> {
