@@ -11,7 +11,7 @@ check_repository() {
   rm -rf "$cache"
   make_root_only_directory "$cache"
   # The lock of a machine that dies during this long step would block the backups of the next one.
-  if watched "$PATIENCE" check --no-lock --cache-dir "$cache" "$@" | sed -un '/ packs$/p'; then
+  if watched "$PATIENCE" check --no-lock --cache-dir "$cache" "$@" | sed -un '/[0-9] packs$/p'; then
     return 0
   fi
   # restic also counts the files that an outage has kept from it as errors.

@@ -71,8 +71,9 @@ export class StorageServer {
       s3: [`--auth-key=lab,${this.secretKey}`],
       sftp: [`--key=${directory}/host`, `--authorized-keys=${directory}/user.pub`],
     };
-    // Without a cache, the server sees at once what a test does to its files. SFTP is too slow then.
-    const cache = `--dir-cache-time=${this.#protocol === 's3' ? '0' : '1s'}`;
+    // With a short time, rclone's cleanup of its cache takes a whole core and can deadlock.
+    // So call `start` again after adding or removing files in `directory`.
+    const cache = '--dir-cache-time=1h';
     const options = [`--addr=${this.#address}`, '--config=/dev/null', cache];
     const serve = [existsSync(newerRclone) ? newerRclone : 'rclone', 'serve', this.#protocol];
     const command = [...serve, ...options, ...keys[this.#protocol], `${directory}/served`];
