@@ -63,7 +63,6 @@ function reasonIn(stderr: string, variables: ResticVariables): string {
   for (const [name, value] of Object.entries(variables))
     if (/KEY|PASSWORD|SECRET|TOKEN|SAS/.test(name) && value.length > 5)
       text = text.replaceAll(value, '***');
-  // restic repeats an error with each retry.
-  const lines = text.split('\n').map((line) => line.replace(/, retrying after \S+:/, ':').trim());
+  const lines = text.split('\n').map((line) => line.trim());
   return [...new Set(lines)].filter(Boolean).join('; ').slice(0, maxReasonLength) || 'no answer';
 }
