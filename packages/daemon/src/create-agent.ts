@@ -162,7 +162,8 @@ async function runAgent(
     offline.assignmentCache.run(loops.signal),
     updates?.run(linkSignals([signal, loops.signal]).signal),
   ]);
-  // A stop of musterd does not wait for this.
+  // A stop of musterd does not wait for these.
+  void parts.containers.networks?.watch({ clock: context.clock, log }, loops.signal);
   void parts.containers.pulled?.run(loops.signal);
   await Promise.race([work, retirement.run(signal)]);
 

@@ -9,13 +9,12 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { quadletGeneratorInput, quadletGeneratorError, noQuadletReason } from '@muster/core';
-import type { QuadletSource } from '@muster/core';
+import type { QuadletSource, UnitFile } from '@muster/core';
 import { addGeneratedChecksum } from '../files/generated-text.ts';
 import { withWriteErrorPath } from '../files/replace-file.ts';
 import { runProgram } from '../programs/run-program.ts';
 import type { ProgramOptions } from '../programs/run-program.ts';
 import { inlineQuadletServices } from './adapt-service.ts';
-import { withEnvironmentAliases } from './environment-aliases.ts';
 import { PodmanError } from './podman-error.ts';
 
 /** Returns the path of podman's generator, or null if it is missing or masked. */
@@ -48,7 +47,7 @@ export function podmanVersionReader(paths: readonly string[]): () => Promise<str
  * @throws {PodmanError}
  */
 export async function runQuadletGenerator(
-  { unit, hash, text }: QuadletSource,
+  { unit, hash, file }: Pick<QuadletSource, 'unit' | 'hash'> & { readonly file: UnitFile },
   {
     paths,
     directory,
@@ -58,7 +57,7 @@ export async function runQuadletGenerator(
   const generator = findGenerator(paths);
   if (generator === null) throw new PodmanError(`this machine ${noQuadletReason}`);
   const [input, output] = [join(directory, 'in'), join(directory, 'out')];
-  const files = quadletGeneratorInput(withEnvironmentAliases(unit, text), unit);
+  const files = quadletGeneratorInput(file, unit);
   const remove = (): void => rmSync(directory, { recursive: true, force: true });
   try {
     withWriteErrorPath(directory, () => {

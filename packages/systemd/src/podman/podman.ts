@@ -6,6 +6,8 @@ import { bundleImageRepository } from '@muster/core/files';
 import { pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
+import { ContainerNetworks } from './container-network.ts';
+import { withEnvironmentAliases } from './environment-aliases.ts';
 import { runQuadletGenerator } from './generator.ts';
 import { ImagePuller, pullFailureReason } from './image-pulls.ts';
 import { assertComposeVolumesListed, inspectContainer } from './inspect-container.ts';
@@ -26,6 +28,8 @@ interface PodmanOptions extends ManagerContext {
 /** The podman of this machine. It need not be installed. */
 export class Podman implements ContainerRuntime {
   readonly pulled: PulledImages | undefined;
+  /** Only root's podman has its networks in the machine's own namespace. */
+  readonly networks: ContainerNetworks | undefined;
   readonly #options: PodmanOptions;
   readonly #command: ProgramOptions;
   readonly #closed = new AbortController();
@@ -47,18 +51,24 @@ export class Podman implements ContainerRuntime {
     this.#command = { env: options.env, timeoutMs: commandTimeoutMs, signal };
     const directory = join(options.directory, 'pulls');
     this.#pulls = new ImagePuller({ ...options, directory, signal });
+    if (options.manager === 'system')
+      this.networks = new ContainerNetworks(options.directory, this.#command);
     this.pulled =
       options.cleanup && new PulledImages(options.cleanup, (...args) => this.#run(args));
   }
 
-  generate(source: QuadletSource): Promise<string> {
+  generate({ unit, hash, text }: QuadletSource): Promise<string> {
     const { manager, generatorPaths: paths = quadletGeneratorPaths(manager) } = this.#options;
     const options = {
       ...this.#command,
       paths,
       directory: join(this.#options.directory, 'quadlet'),
     };
-    return this.#turns.run(() => runQuadletGenerator(source, options));
+    return this.#turns.run(async () => {
+      const stored = withEnvironmentAliases(unit, text);
+      const file = (await this.networks?.adapt(unit, stored)) ?? stored;
+      return runQuadletGenerator({ unit, hash, file }, options);
+    });
   }
 
   async provideImages(
