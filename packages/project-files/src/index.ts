@@ -1,5 +1,6 @@
 export { findComposeLayers } from './compose/find-layers.ts';
 export type { ImageBuild } from './compose/images.ts';
+export type { ComposeClusterFacts } from './compose/load-project.ts';
 export type { ComposeDirectory } from './compose/read-compose.ts';
 export { composeTargetName, findLosses } from './compose/translate-project.ts';
 export type { Translation } from './compose/translate-project.ts';

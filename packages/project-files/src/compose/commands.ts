@@ -77,8 +77,8 @@ export function addHealthCheck(unit: UnitBuilder, check: ComposeValue): void {
   const times = ['interval', 'timeout', 'start_period', 'start_interval'] as const;
   const { test, start_interval } = findings.fields(check, ['test', 'disable', 'retries', ...times]);
   if (isHealthCheckOff(check)) return unit.add(check, 'Container', { HealthCmd: 'none' });
-  if (!test) refuse(check, 'podman cannot adjust the check of an image: repeat it as "test"');
   if (start_interval) findings.warn(start_interval, 'the check runs at "interval" from the start');
+  if (!test) return adjustImageCheck(unit, check);
   const [kind = test, ...words] = test.items ?? [{ ...test, text: 'CMD-SHELL' }, test];
   if (!/^CMD(?:-SHELL)?$/.test(kind.text ?? '') || words.length === 0)
     refuse(test, 'begin this list with CMD or CMD-SHELL, followed by the command');
@@ -92,5 +92,18 @@ export function addHealthCheck(unit: UnitBuilder, check: ComposeValue): void {
     HealthTimeout: `${timeout}s`,
     HealthStartPeriod: `${startPeriod}s`,
     HealthRetries: retries,
+  });
+}
+
+/** The machine adds the image's command, and those of its settings that the file does not have. */
+function adjustImageCheck(unit: UnitBuilder, check: ComposeValue): void {
+  const { interval, timeout, startPeriod, retries } = healthCheckTiming(check);
+  const has = (key: string) => composeValueAtPath(check, key);
+  unit.add(check, 'X-Compose', { ImageCheck: 'yes' });
+  unit.add(check, 'Container', {
+    ...(has('interval') && { HealthInterval: `${interval}s` }),
+    ...(has('timeout') && { HealthTimeout: `${timeout}s` }),
+    ...(has('start_period') && { HealthStartPeriod: `${startPeriod}s` }),
+    ...(has('retries') && { HealthRetries: retries }),
   });
 }

@@ -1,22 +1,31 @@
 import { isAbsolute, join } from 'node:path';
 import { tryOrNull } from '@muster/core';
+import type { UnitFile } from '@muster/core';
 import type { FileSystemReader } from '../directory/file-tree.ts';
 import { readTextOrReport } from '../directory/read-text.ts';
 import type { ComposeLayer } from './find-layers.ts';
-import { parseComposeYaml } from './parse-yaml.ts';
+import { ComposeFileLoader } from './load-file.ts';
+import { mergeValues } from './merge-values.ts';
 import {
   ComposeFindings,
   entriesOf,
-  isNull,
   itemsOf,
   nameOf,
   textOf,
   composeValueAtPath,
 } from './values.ts';
 import type { ComposeValue } from './values.ts';
-import { interpolate, parseEnvFile } from './variables.ts';
+import { parseEnvFile, reportUnsetVariables } from './variables.ts';
 
-export interface ComposeInputs {
+/** The facts about a project that only the cluster has. Without them, the project counts as new. */
+export interface ComposeClusterFacts {
+  /** The stored files of the project's units, by their names without an environment's prefix. */
+  readonly deployed?: ReadonlyMap<string, UnitFile>;
+  /** The paths that the image of each service declares as `VOLUME`, by the service's name. */
+  readonly imageVolumes?: ReadonlyMap<string, readonly string[]>;
+}
+
+export interface ComposeInputs extends ComposeClusterFacts {
   readonly tree: FileSystemReader;
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly profile?: readonly string[];
@@ -29,6 +38,7 @@ export class ComposeProject {
   readonly findings = new ComposeFindings();
   readonly name: string;
   readonly tree: FileSystemReader;
+  readonly cluster: ComposeClusterFacts;
   /** The folder of the first layer, where the relative paths of all files begin. */
   readonly folder: string;
   readonly top: ComposeValue;
@@ -42,6 +52,7 @@ export class ComposeProject {
   constructor(name: string, layers: readonly ComposeLayer[], inputs: ComposeInputs) {
     this.name = name;
     this.tree = inputs.tree;
+    this.cluster = inputs;
     this.folder = layers[0]?.folder ?? '.';
     this.#environment = new Map(
       Object.entries({ ...inputs.environment, COMPOSE_PROJECT_NAME: name }),
@@ -52,12 +63,17 @@ export class ComposeProject {
     }
     const files = layers.flatMap((layer) => layer.files);
     let top: ComposeValue = { path: files[0] ?? this.folder, line: 1, entries: new Map() };
+    const loader = new ComposeFileLoader(this);
     this.findings.each(files, (path) => {
-      const parsed = parseComposeYaml(this.read(path), (text) => interpolate(text, this.lookup));
-      top = merge(top, { ...parsed, entries: entriesOf(parsed) }, '');
+      top = mergeValues(top, loader.load(path), '');
     });
     this.top = top;
     this.findings.attempt(() => this.#selectServices(inputs.profile ?? []));
+    const definitions = ['volumes', 'networks', 'secrets', 'configs'].flatMap(
+      (key) => composeValueAtPath(top, key) ?? [],
+    );
+    for (const value of [...this.services.values(), ...definitions])
+      reportUnsetVariables(value, this.findings);
   }
 
   readonly lookup = (name: string): string | undefined => {
@@ -101,42 +117,4 @@ export class ComposeProject {
     if (this.services.size === 0 && findings.problems.size === 0)
       findings.refuse(top, 'it has no service: add one under "services", or say --profile NAME');
   }
-}
-
-const assignmentList =
-  /^\/services\/[^/]+\/(?:environment|(?:build\/)?labels|sysctls|build\/args)$/;
-const nameList = /^\/services\/[^/]+\/(?:depends_on|networks)$/;
-const scalarOrList = /^\/services\/[^/]+\/(?:env_file|dns|dns_search|tmpfs)$/;
-const replacedList = /^\/services\/[^/]+\/(?:command|entrypoint|healthcheck\/test|x-muster\/.*)$/;
-
-/** Gives a value that has several spellings the one in which it can be merged. */
-function normalize(value: ComposeValue, where: string): ComposeValue {
-  const { path, line, items, text } = value;
-  if (text !== undefined && scalarOrList.test(where)) return { path, line, items: [value] };
-  if (text !== undefined && /^\/services\/[^/]+\/build$/.test(where))
-    return { path, line, entries: new Map([['context', value]]) };
-  if (items === undefined || !(assignmentList.test(where) || nameList.test(where))) return value;
-  const entries = items.map((item): [string, ComposeValue] => {
-    const [, key = '', rest] = /^([^=]*)(?:=(.*))?$/s.exec(item.text ?? textOf(item)) ?? [];
-    const place = { path: item.path, line: item.line };
-    return [key, (rest ?? item.problem) === undefined ? place : { ...item, text: rest ?? '' }];
-  });
-  return { path, line, entries: new Map(entries) };
-}
-
-/** Merges the value of a later file into that of the earlier ones. */
-function merge(earlier: ComposeValue | undefined, written: ComposeValue, where: string) {
-  const base = written.tag === '!override' || replacedList.test(where) ? undefined : earlier;
-  const later = normalize(written, where);
-  if (isNull(later)) return base !== undefined && base.text === undefined ? base : later;
-  if (later.items !== undefined)
-    return { ...later, items: [...(base?.items ?? []), ...later.items] };
-  if (later.entries === undefined) return later;
-  const entries = new Map<string, ComposeValue>(base?.entries);
-  for (const [key, value] of later.entries) {
-    if (value.tag === '!reset') entries.delete(key);
-    else entries.set(key, merge(entries.get(key), value, `${where}/${key}`));
-  }
-  const { path, line } = base ?? later;
-  return { path, line, entries };
 }

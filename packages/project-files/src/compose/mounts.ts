@@ -1,9 +1,19 @@
 import { posix } from 'node:path';
-import { tryOrNull } from '@muster/core';
+import { optionValues } from '@muster/core';
 import type { ComposeProject } from './load-project.ts';
+import { replicaCount } from './replicas.ts';
 import { quoteWord } from './unit-builder.ts';
 import type { UnitBuilder } from './unit-builder.ts';
-import { isTrue, itemsOf, nameOf, refuse, textLike, textOf, composeValueAtPath } from './values.ts';
+import {
+  entriesOf,
+  isTrue,
+  itemsOf,
+  nameOf,
+  refuse,
+  textLike,
+  textOf,
+  composeValueAtPath,
+} from './values.ts';
 import type { ComposeValue } from './values.ts';
 
 export interface Mount {
@@ -13,12 +23,6 @@ export interface Mount {
   readonly target: string;
   readonly flags: readonly string[];
 }
-
-/** Only the name decides, so that the result is the same on a computer that lacks the file. */
-const configurationFile =
-  /[^/]\.(?:sh|sql|conf|config|cfg|cnf|ini|toml|ya?ml|xml|properties|template)$|\/Caddyfile$/;
-const dataFile = /\.(?:json|db|sqlite3?)$/;
-const placeholderFile = /^\.(?:gitkeep|keep|gitignore|DS_Store)$/;
 
 /** Parses `volumes`. A later mount replaces an earlier one with the same target. */
 export function readMounts(unit: UnitBuilder): Mount[] {
@@ -61,39 +65,7 @@ function longSyntaxParts({ findings }: ComposeProject, item: ComposeValue): stri
   return [isBind ? from.replace(/^(?=[^./~])/, './') : from, textOf(target), flags.join()];
 }
 
-/** Decides for each relative path whether it is a volume, or is shipped. True means a volume. */
-export function classifyRelativePaths(project: ComposeProject, mounts: readonly Mount[]) {
-  const relative = mounts.filter(({ source }) => source.startsWith('.'));
-  const written = relative.filter(
-    ({ source, flags }) => !flags.includes('ro') && !configurationFile.test(source),
-  );
-  const paths = new Map(relative.map(({ source }) => [source, false]));
-  for (const { source } of written) paths.set(source, true);
-  project.findings.each(written, ({ item, source }) => {
-    const [path, key] = [project.resolve(source), volumeKeyOf(source)];
-    const entries = tryOrNull(() => project.tree.list(path));
-    const ship = 'add :ro to ship it read-only';
-    if (dataFile.test(source) || (entries === null && project.exists(path)))
-      refuse(item, `${source} is no folder: ${ship}, or mount a named volume at the folder above`);
-    if (entries?.some(({ name }) => !placeholderFile.test(name)))
-      refuse(
-        item,
-        `${source} is writable and has files: ${ship}, or use the named volume ${key}, which does not get these files`,
-      );
-    const other = [...paths.keys()].find(
-      (each) =>
-        each !== source &&
-        (`${each}/`.startsWith(`${source}/`) ||
-          source.startsWith(`${each}/`) ||
-          volumeKeyOf(each) === key),
-    );
-    if (other !== undefined)
-      refuse(item, `${source} becomes a volume, and overlaps with ${other}: use named volumes`);
-  });
-  return paths;
-}
-
-function volumeKeyOf(path: string): string {
+export function volumeKeyOf(path: string): string {
   return `dir-${path
     .replace(/^\.\//, '')
     .replaceAll('../', 'up/')
@@ -105,8 +77,12 @@ export function addMount(unit: UnitBuilder, mount: Mount, isVolume = false): voi
   const { project } = unit;
   const { item, target } = mount;
   let { source, flags } = mount;
+  // Debian 13 lacks this file, and podman does not start without the source of a mount.
+  if (source === '/etc/timezone' && unit.hasNewDefaults)
+    return project.findings.warn(item, '/etc/timezone is not mounted: set the variable TZ instead');
+  const replica = replicaCount(unit.definition) > 1 ? '.%i' : '';
   if (source === '')
-    source = `${project.name}_${unit.name}${target.replace(/[^a-z0-9]/gi, escapeSign)}`;
+    source = `${project.name}_${unit.name}${replica}${target.replace(/[^a-z0-9]/gi, escapeSign)}`;
   else if (isVolume) {
     source = `${project.name}_${volumeKeyOf(source)}`;
     project.findings.warn(
@@ -125,6 +101,33 @@ export function addMount(unit: UnitBuilder, mount: Mount, isVolume = false): voi
   unit.add(item, 'Container', { Volume: [source, target, flags.join() || []].flat().join(':') });
 }
 
+/**
+ * Gives each `VOLUME` of the image that the service does not mount an anonymous volume, as Docker
+ * does. The unit records these paths, so that they stay when no machine can inspect the image.
+ */
+export function addImageVolumes(unit: UnitBuilder, mounts: readonly Mount[]): void {
+  const { project, deployed, definition: item } = unit;
+  const kept = deployed ? optionValues(deployed, 'X-Compose', 'ImageVolume') : [];
+  const declared = project.cluster.imageVolumes?.get(unit.name) ?? [];
+  const temporary = itemsOf(unit.get('tmpfs')).map((each) =>
+    textOf(each).replace(/\/?(?::.*)?$/, ''),
+  );
+  const listed = [...mounts.map(({ target }) => target), ...temporary];
+  for (const target of [...new Set([...kept, ...declared])].sort()) {
+    if (listed.includes(target) || !/^\/[\w./@+-]+$/.test(target)) continue;
+    if (target === postgresHome && [...listed, ...kept].includes(`${postgresHome}/data`))
+      refuse(
+        item,
+        `this version of PostgreSQL would ignore the data in ${postgresHome}/data: use version 17, or mount a volume at ${postgresHome}`,
+      );
+    addMount(unit, { item, source: '', target, flags: [] });
+    unit.add(item, 'X-Compose', { ImageVolume: target });
+  }
+}
+
+/** PostgreSQL's image has its `VOLUME` here since version 18. */
+const postgresHome = '/var/lib/postgresql';
+
 /** Different targets must give different names to anonymous volumes. */
 function escapeSign(sign: string): string {
   return sign === '/' ? '--' : `_${sign.charCodeAt(0).toString(16)}`;
@@ -133,8 +136,13 @@ function escapeSign(sign: string): string {
 function namedVolume(project: ComposeProject, { item, source }: Mount): string {
   const definition = composeValueAtPath(project.top, 'volumes')?.entries?.get(nameOf(item, source));
   if (!definition) refuse(item, `${source} is not defined: add it to the top-level "volumes"`);
-  const keys = ['name', 'driver', 'external', 'labels'] as const;
-  const { name, driver, external } = project.findings.fields(definition, keys);
+  const keys = ['name', 'driver', 'driver_opts', 'external', 'labels'] as const;
+  const { name, driver, driver_opts, external } = project.findings.fields(definition, keys);
+  if (driver_opts && [...entriesOf(driver_opts).values()].some((each) => textOf(each) !== ''))
+    refuse(
+      driver_opts,
+      '"driver_opts" is not supported: remove it, or mount the storage on the machines and name its absolute path',
+    );
   if (driver) textLike(driver, /^local$/, 'local');
   if (external && (external.entries || isTrue(external)))
     refuse(external, 'volumes belong to their project: remove "external", and copy the data in');

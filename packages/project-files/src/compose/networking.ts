@@ -1,5 +1,6 @@
 import { localDataMounts } from '@muster/core';
 import type { ComposeProject } from './load-project.ts';
+import { replicaCount } from './replicas.ts';
 import { UnitBuilder } from './unit-builder.ts';
 import {
   entriesOf,
@@ -111,18 +112,7 @@ export function addPorts(unit: UnitBuilder): void {
     [...ports.values()].map(({ target }) => target),
   );
   const others = [...ports.values()].filter(({ target }) => target !== routed);
-  for (const { item, address, published, target, spelling } of others) {
-    unit.add(item, 'Container', { PublishPort: spelling });
-    if (/^(?:127\.|\[::1\])/.test(address)) continue;
-    if (published) unit.addDefault(item, 'PublicPorts', published);
-    const which = published ? `port ${published}` : `a random port for ${target}`;
-    const unless =
-      published && unit.get('x-muster', 'PublicPorts') ? ' unless the firewall closes it' : '';
-    project.findings.warn(
-      item,
-      `${which} of ${unit.name} is public${unless}; the project's other services do not need this line`,
-    );
-  }
+  for (const port of others) publishPort(unit, port);
   const route = unit.get('x-muster', 'Route');
   if (!route || routed === undefined) return;
   unit.addDefault(route, 'RouteReuse', 'yes');
@@ -139,6 +129,44 @@ export function addPorts(unit: UnitBuilder): void {
     `${unit.name} has ${obstacle}, so updates restart it in place while requests wait`,
   );
 }
+
+function publishPort(unit: UnitBuilder, port: ReturnType<typeof parsePort>): void {
+  const { item, address, published, target, spelling } = port;
+  if (published && replicaCount(unit.definition) > 1)
+    refuse(item, `replicas cannot share port ${published}: give them a Route in x-muster instead`);
+  // The firewall cannot close a port that podman chooses.
+  if (!published && !address && unit.hasNewDefaults)
+    return unit.add(item, 'Container', { PublishPort: `127.0.0.1::${target}` });
+  unit.add(item, 'Container', { PublishPort: spelling });
+  if (/^(?:127\.|\[::1\])/.test(address)) return;
+  if (published) unit.addDefault(item, 'PublicPorts', published);
+  const which = published ? `port ${published}` : `a random port for ${target}`;
+  const unless =
+    published && unit.get('x-muster', 'PublicPorts') ? ' unless the firewall closes it' : '';
+  const database = databasesByPort.get(target);
+  const isOpenDatabase = database && !unless && /^(?:|0\.0\.0\.0|\[::\])$/.test(address);
+  if (isOpenDatabase) unit.openDatabases.push(`${which} of ${unit.name} (${database})`);
+  const remedy = isOpenDatabase ? `. To close it, write '127.0.0.1:${published}:${target}'` : '';
+  unit.project.findings.warn(
+    item,
+    `${which} of ${unit.name} is public${unless}; the project's other services do not need this line${remedy}`,
+  );
+}
+
+const databasesByPort = new Map([
+  ['1433', 'SQL Server'],
+  ['1521', 'Oracle'],
+  ['2379', 'etcd'],
+  ['3306', 'MySQL'],
+  ['5432', 'PostgreSQL'],
+  ['5984', 'CouchDB'],
+  ['6379', 'Redis'],
+  ['7687', 'Neo4j'],
+  ['9042', 'Cassandra'],
+  ['9200', 'Elasticsearch'],
+  ['11211', 'Memcached'],
+  ['27017', 'MongoDB'],
+]);
 
 /** @returns the port of the container that gets the requests */
 function addRoutes(unit: UnitBuilder, published: readonly string[]): string | undefined {

@@ -61,7 +61,9 @@ export function parseComposeYaml(
     const own = new Map<string, ComposeValue>();
     for (const { key, value } of map.items) {
       const place = placeOf(key);
-      const name = yaml.isScalar(key) ? String(key.value) : refuse(place, 'a key has to be text');
+      if (!yaml.isScalar(key)) refuse(place, 'a key has to be text');
+      // The library turns the key `!!merge <<` into a symbol.
+      const name = typeof key.value === 'symbol' ? '<<' : String(key.value);
       if (own.has(name)) refuse(place, `${name} is in line ${own.get(name)?.line} already`);
       own.set(name, convert(value, place, [...keys, name]));
     }

@@ -12,6 +12,7 @@ import type { ComposeInputs } from './load-project.ts';
 import { translateProject } from './translate-project.ts';
 import type { Translation } from './translate-project.ts';
 import { textOf, composeValueAtPath } from './values.ts';
+import { reportUnsetVariables } from './variables.ts';
 
 export interface ComposeDirectory extends ParsedUnitDirectory {
   readonly project: string;
@@ -40,7 +41,10 @@ export function readComposeDirectory(
   )?.environment;
   const translation = translateProject(project, options.buildMode);
   const written = composeValueAtPath(project.top, 'name');
-  if (written) findings.attempt(() => textOf(written));
+  if (written) {
+    findings.attempt(() => textOf(written));
+    reportUnsetVariables(written, findings, 'name');
+  }
   for (const { override: path } of layers)
     if (path !== undefined && !layers.some(({ files }) => files.includes(path)))
       findings.warn({ path, line: 1 }, 'it is not read unless you name it, or its directory');

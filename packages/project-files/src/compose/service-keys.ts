@@ -1,10 +1,12 @@
 import { translateServiceCommand, addEntrypoint, addHealthCheck } from './commands.ts';
+import { checkReplicas } from './replicas.ts';
 import type { UnitBuilder } from './unit-builder.ts';
 import {
   entriesOf,
   isNull,
   isTrue,
   itemsOf,
+  nameOf,
   refuse,
   secondsOf,
   textLike,
@@ -52,8 +54,6 @@ const memory = limit('Service', 'MemoryMax', sizeOf);
 const cpus = limit('Service', 'CPUQuota', percentOf);
 const memoryReservation = limit('X-Fleet', 'MemoryReservation', sizeOf);
 
-const replicas: Translator = (_, value) =>
-  void textLike(value, /^[01]$/, '0 or 1; for more, repeat the service under other names');
 const withoutEffect: Translator = ({ project }, value) =>
   project.findings.warn(value, 'this key has no effect in muster');
 /** Marks a key whose translation also needs other keys or services. */
@@ -105,6 +105,8 @@ function addFleetOptions(unit: UnitBuilder, value: ComposeValue): void {
     if (/^(?:Global|MachineID|Proxy)$/.test(name))
       refuse(values, 'all services run on one machine: choose it with MachineMetadata');
     if (name === 'Route') return;
+    if (name === 'RegistryAuth')
+      return unit.addFlag(values, 'authfile', `/run/credstore/${nameOf(values)}`);
     for (const item of itemsOf(values)) unit.add(item, 'X-Fleet', { [name]: textOf(item) });
   });
 }
@@ -148,10 +150,10 @@ export const addServiceKeys = mapping({
   mem_reservation: memoryReservation,
   cpus,
   pids_limit: flag('pids-limit'),
-  scale: replicas,
+  scale: checkReplicas,
   deploy: mapping({
     mode: (_, value) => void textLike(value, /^replicated$/, 'replicated'),
-    replicas,
+    replicas: checkReplicas,
     restart_policy: elsewhere,
     labels: withoutEffect,
     resources: mapping({

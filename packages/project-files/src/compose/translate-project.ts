@@ -3,10 +3,12 @@ import type { UnitFile } from '@muster/core';
 import { addEnvironment, addSecretFiles } from './environment.ts';
 import { addImage } from './images.ts';
 import type { BuildMode, ImageBuild } from './images.ts';
-import { addDependencies, addSupervision, isScaledToZero } from './lifecycle.ts';
+import { addDependencies, addSupervision } from './lifecycle.ts';
 import type { ComposeProject } from './load-project.ts';
-import { addMount, classifyRelativePaths, readMounts } from './mounts.ts';
+import { addImageVolumes, addMount, readMounts } from './mounts.ts';
 import { addNetworks, addPorts } from './networking.ts';
+import { classifyRelativePaths } from './relative-paths.ts';
+import { replicaCount, replicaStems } from './replicas.ts';
 import { addServiceKeys } from './service-keys.ts';
 import { UnitBuilder } from './unit-builder.ts';
 
@@ -33,10 +35,15 @@ export function translateProject(project: ComposeProject, mode: BuildMode): Tran
   const files = new Map([[target.name, target]]);
   const builds: ImageBuild[] = [];
   const units = [...project.services]
-    .filter(([, service]) => !isScaledToZero(service))
+    .filter(([, service]) => replicaCount(service) > 0)
     .map(([name, service]) => new UnitBuilder(project, name, service));
   const mounts = units.map((unit) => findings.attempt(() => readMounts(unit)) ?? []);
-  const paths = classifyRelativePaths(project, mounts.flat());
+  const deployed = project.cluster.deployed?.get(target.name) ?? { options: [] };
+  const paths = classifyRelativePaths(
+    project,
+    mounts.flat(),
+    optionValues(deployed, 'X-Compose', 'VolumePath'),
+  );
   for (const [index, unit] of units.entries()) {
     const { name, definition } = unit;
     unit.add(definition, 'Unit', { Description: `Compose service ${name}` });
@@ -44,6 +51,7 @@ export function translateProject(project: ComposeProject, mode: BuildMode): Tran
       () => builds.push(...[addImage(unit, mode) ?? []].flat()),
       () => addNetworks(unit, files),
       () => findings.each(mounts[index] ?? [], (m) => addMount(unit, m, paths.get(m.source))),
+      () => addImageVolumes(unit, mounts[index] ?? []),
       () => addEnvironment(unit),
       () => addSecretFiles(unit, 'secrets'),
       () => addSecretFiles(unit, 'configs'),
@@ -57,13 +65,20 @@ export function translateProject(project: ComposeProject, mode: BuildMode): Tran
     unit.add(definition, 'X-Fleet', { MachineOf: target.name });
     if (localDataMounts(unit, '').length > 0) unit.addDefault(definition, 'Sticky', 'yes');
     // With this line, the machine refuses an image that has a VOLUME without a mount.
-    unit.add(definition, 'X-Compose', { Service: name });
-    files.set(`${project.name}-${name}.container`, unit);
+    unit.add(definition, 'X-Compose', {
+      Service: name,
+      ...(unit.hasNewDefaults && { Defaults: 2 }),
+    });
+    const stem = `${project.name}-${name}`;
+    if (replicaCount(definition) > 1) files.set(`${stem}@.container`, unit);
+    for (const each of replicaStems(stem, definition)) files.set(`${each}.container`, unit);
   }
   target.add(top, 'Unit', { Description: 'Keeps the services of a Compose project together' });
   if (units.some((unit) => isSystemdTrue(lastOption(unit, 'X-Fleet', 'Sticky'))))
     target.add(top, 'X-Fleet', { Sticky: 'yes' });
-  const data = units.flatMap((unit) => localDataMounts(unit, '')).map(({ source }) => source);
+  const data = [...files]
+    .flatMap(([file, unit]) => (file.includes('@.') ? [] : localDataMounts(unit, file)))
+    .map(({ source }) => source);
   // `findLosses` reads these lines at the next apply.
   const notes = [
     ...data.map((source) => ['Data', source]),

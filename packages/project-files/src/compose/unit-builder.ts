@@ -1,5 +1,6 @@
 import { scryptSync } from 'node:crypto';
-import { composeSecretName, maxCredentialBytes } from '@muster/core';
+import { composeSecretName, maxCredentialBytes, optionValues } from '@muster/core';
+import type { UnitFile } from '@muster/core';
 import type { OptionWithLocation } from '../directory/merge-options.ts';
 import type { ComposeProject } from './load-project.ts';
 import { refuse, composeValueAtPath } from './values.ts';
@@ -9,6 +10,8 @@ import type { ComposeValue } from './values.ts';
 export class UnitBuilder {
   readonly options: OptionWithLocation[] = [];
   readonly secrets = new Map<string, Uint8Array>();
+  /** Phrases for the well-known database ports that the service publishes to everyone. */
+  readonly openDatabases: string[] = [];
   readonly project: ComposeProject;
   /** The name in the Compose file. */
   readonly name: string;
@@ -20,6 +23,19 @@ export class UnitBuilder {
     this.project = project;
     this.name = name;
     this.definition = definition;
+  }
+
+  /** The stored file of this service, unless the service is new. */
+  get deployed(): UnitFile | undefined {
+    const { name, cluster } = this.project;
+    const stem = `${name}-${this.name}`;
+    return cluster.deployed?.get(`${stem}.service`) ?? cluster.deployed?.get(`${stem}@.service`);
+  }
+
+  /** A service that 0.4.0 has deployed keeps the defaults of that version, so its unit stays the same. */
+  get hasNewDefaults(): boolean {
+    const { deployed } = this;
+    return !deployed || optionValues(deployed, 'X-Compose', 'Defaults').length > 0;
   }
 
   get(...keys: string[]): ComposeValue | undefined {

@@ -13,6 +13,8 @@ export interface ComposeValue {
   readonly isSecret?: boolean;
   /** Why the variables of the text could not be replaced. It counts only if the value is used. */
   readonly problem?: string;
+  /** The variables that are not set, and were replaced with nothing. */
+  readonly unset?: readonly string[];
   readonly tag?: '!reset' | '!override';
 }
 
@@ -81,11 +83,8 @@ export class ComposeFindings {
 }
 
 const remedies = new Map([
-  ['extends', 'use a YAML anchor or an override file'],
-  ['include', 'name all files in the command'],
   ['volumes_from', 'mount the same named volumes'],
   ['external_links', 'connect through a published port'],
-  ['driver_opts', 'remove it, or mount the storage on the machines and name its absolute path'],
   ['gpus', 'name the device under "devices"'],
   ['x-muster', 'move it into a service'],
 ]);

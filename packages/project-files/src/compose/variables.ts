@@ -1,17 +1,21 @@
 import type { ComposeFindings, ComposeValue } from './values.ts';
 
-type Expanded = Pick<ComposeValue, 'problem'> & { text: string; isSecret: boolean };
-type Lookup = (name: string) => string | undefined;
+type Expanded = Pick<ComposeValue, 'problem' | 'unset'> & { text: string; isSecret: boolean };
+export type Lookup = (name: string) => string | undefined;
 
 /** Linux passes no longer argument or variable to a program. */
 const maxValueLength = 128 * 1024;
 const maxNesting = 20;
+const secretName =
+  /pass|secret|token|key|salt|pepper|credential|private|jwt|hash|(?:pwd?|psk|auth)(?:_|$)/i;
+const unsetRemedy = 'set it in .env or the environment, or give it a default';
 
 /** Replaces `$NAME`, and `${NAME}` with its operators `-`, `+` and `?`. */
 export function interpolate(source: string, lookup: Lookup, depth = 0): Expanded {
   const pattern = /\$(?:(\$)|([a-z_]\w*)|\{)/gi;
   const failed = (problem: string): Expanded => ({ text: source, isSecret: false, problem });
   const problems = new Set<string>();
+  const unset: string[] = [];
   let [text, isSecret, position] = ['', false, 0];
   for (let found = pattern.exec(source); found !== null; found = pattern.exec(source)) {
     const [, dollar, bare] = found;
@@ -24,6 +28,7 @@ export function interpolate(source: string, lookup: Lookup, depth = 0): Expanded
     }
     const part: Expanded = dollar ? { text: '$', isSecret } : evaluate(expression, lookup, depth);
     if (part.problem !== undefined) problems.add(part.problem);
+    unset.push(...(part.unset ?? []));
     text += source.slice(position, found.index) + part.text;
     isSecret ||= part.isSecret;
     position = pattern.lastIndex;
@@ -31,7 +36,8 @@ export function interpolate(source: string, lookup: Lookup, depth = 0): Expanded
   }
   text += source.slice(position);
   if (text.length > maxValueLength) return failed('a value can have 128 KiB: put it into a file');
-  return problems.size > 0 ? failed([...problems].join('; ')) : { text, isSecret };
+  if (problems.size > 0) return failed([...problems].join('; '));
+  return { text, isSecret, ...(unset.length > 0 && { unset }) };
 }
 
 const invalidExpression = 'write a variable as ${NAME} or ${NAME:-DEFAULT}, and a plain $ as $$';
@@ -54,8 +60,28 @@ function evaluate(expression: string, lookup: Lookup, depth: number): Expanded {
   if (operator === '+') return isSet ? interpolate(rest, lookup, depth + 1) : empty;
   if (isSet) return { text: value, isSecret: true };
   if (operator === '-') return interpolate(rest, lookup, depth + 1);
-  const remedy = rest || 'set it in .env or the environment, or give it a default';
-  return { ...empty, problem: `the variable ${name} is not set: ${remedy}` };
+  if (operator === undefined && !secretName.test(name)) return { ...empty, unset: [name] };
+  return { ...empty, problem: `the variable ${name} is not set: ${rest || unsetRemedy}` };
+}
+
+/**
+ * Warns of the unset variables in and below a value. It refuses those that would shorten a secret,
+ * or would put data in another place.
+ */
+export function reportUnsetVariables(
+  value: ComposeValue,
+  findings: ComposeFindings,
+  key = '',
+): void {
+  const isRequired = secretName.test(key) || /^(?:volumes|source|name|x-muster)$/.test(key);
+  for (const name of value.unset ?? []) {
+    if (isRequired) findings.refuse(value, `the variable ${name} is not set: ${unsetRemedy}`);
+    else findings.warn(value, `the variable ${name} is not set, so it is empty`);
+  }
+  for (const item of value.items ?? []) reportUnsetVariables(item, findings, key);
+  // An empty option of x-muster, such as RouteAllow, could remove a protection.
+  for (const [name, entry] of value.entries ?? [])
+    reportUnsetVariables(entry, findings, key === 'x-muster' ? key : name);
 }
 
 const statement =
@@ -86,7 +112,7 @@ export function parseEnvFile(
       double?.replace(/\\([abfnrtv$"\\])/g, (_, sign: string) => escapes.get(sign) ?? sign) ??
       bare?.replace(/ #.*/s, '').trimEnd();
     const expanded = source === undefined ? undefined : interpolate(source, lookup);
-    if (expanded?.problem !== undefined) {
+    if ((expanded?.problem ?? expanded?.unset) !== undefined) {
       const remedy = 'to keep a $, put single quotes around the value';
       findings.refuse(place, `${name} uses an unset variable, or is over 128 KiB: ${remedy}`);
     }
