@@ -32,7 +32,10 @@ import { registerMachine } from './register-machine.ts';
 /** Registers this machine, and runs its units. */
 export type AgentComponent = ReturnType<typeof createAgent>;
 
-interface AgentOptions extends Pick<ApiComponents, 'files' | 'runner' | 'firewall' | 'proxy'> {
+interface AgentOptions extends Pick<
+  ApiComponents,
+  'files' | 'containers' | 'runner' | 'firewall' | 'proxy'
+> {
   readonly isolation: IsolationController | null;
   readonly offline: OfflineStartComponent;
   /** Called with the reason when this process can no longer register the machine. */
@@ -67,7 +70,7 @@ export function createAgent(context: DaemonContext, options: AgentOptions) {
 /** Creates the `Agent` with its dependencies, and returns those that have to be run or closed. */
 function assembleAgent(
   context: DaemonContext,
-  { files, runner, offline, isolation, firewall, proxy }: AgentOptions,
+  { files, containers, runner, offline, isolation, firewall, proxy }: AgentOptions,
 ) {
   const { config, running, registry, metrics, env, clock } = context;
   const { machine } = running;
@@ -79,9 +82,6 @@ function assembleAgent(
   const openView = () => registry.units.cluster();
   const retirement = new DisabledAgentEvictor({ ...shared, openView, systemd, checkpoints });
   const local = { manager: config.agent.manager, env, directory: config.runtime };
-  const store = openNumberMapFile(join(config.state, 'images.json'), log);
-  const cleanup = { store, openView, clock, log };
-  const containers = new Podman({ ...local, cleanup });
   const address = (): string | null => running.machine.address;
   const prober = new UnitHealthProber({ ...local, address, clock, log });
   const { offlineStart, keptFiles } = offline;
@@ -113,7 +113,15 @@ function assembleAgent(
     keptFiles,
     observer: metrics.agent,
   });
-  return { agent, systemd, outage, environment, checkpoints, retirement, containers, prober, log };
+  return { agent, systemd, outage, environment, checkpoints, retirement, prober, log };
+}
+
+export function createPodman(context: DaemonContext): Podman {
+  const { config, registry, env, clock } = context;
+  const log = context.log.child({ component: 'agent' });
+  const store = openNumberMapFile(join(config.state, 'images.json'), log);
+  const cleanup = { store, openView: () => registry.units.cluster(), clock, log };
+  return new Podman({ manager: config.agent.manager, env, directory: config.runtime, cleanup });
 }
 
 function connectSystemd({ config, metrics, env, clock, log }: DaemonContext) {

@@ -6,7 +6,7 @@ import type { ProxyController } from '@muster/ingress';
 import type { BundleService, FirewallController } from '@muster/provision';
 import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
-import type { LocalExecRunner, UsageMeter } from '@muster/systemd';
+import type { LocalExecRunner, Podman, UsageMeter } from '@muster/systemd';
 import { etcdMemberIdsOn } from '@muster/updates';
 import { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
@@ -20,6 +20,7 @@ export interface ApiComponents {
   readonly health: ServerHealthComponent;
   readonly member: MembershipComponent | null;
   readonly runner: LocalExecRunner;
+  readonly containers: Podman;
   readonly meter: UsageMeter;
   readonly proxy: ProxyController;
   readonly alerts: AlertsComponent;
@@ -28,7 +29,7 @@ export interface ApiComponents {
 
 export function createApi(
   context: DaemonContext,
-  { files, health, member, runner, meter, proxy, alerts, firewall }: ApiComponents,
+  { files, health, member, runner, containers, meter, proxy, alerts, firewall }: ApiComponents,
   explainer: PlacementExplainer,
 ): DaemonApi {
   const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
@@ -46,6 +47,7 @@ export function createApi(
     membersOn: async (machine) => etcdMemberIdsOn(await registry.members.locate(), machine, id),
     inspector: openInspector({ manager: config.agent.manager, env }),
     runner,
+    containers,
     explainer,
     meter,
     traffic: () => proxy.traffic,

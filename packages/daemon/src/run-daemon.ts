@@ -24,7 +24,7 @@ import {
   logCertificateProblems,
   checkCertificatesDaily,
 } from './certificate-warnings.ts';
-import { createAgent } from './create-agent.ts';
+import { createAgent, createPodman } from './create-agent.ts';
 import { createApi } from './create-api.ts';
 import type { ApiComponents } from './create-api.ts';
 import { createNoteKeeper } from './create-note-keeper.ts';
@@ -130,7 +130,8 @@ function createServices(
   const firewall = createFirewallController(context);
   const proxy = createProxyController(context, credentialFetcher(config, registry));
   metrics.setSources({ traffic: () => proxy.traffic });
-  const components = { files, health, member, runner, meter, proxy, alerts, firewall };
+  const containers = createPodman(context);
+  const components = { files, health, member, runner, containers, meter, proxy, alerts, firewall };
   const api: DaemonApi = createApi(context, components, explainer);
   return { ...components, api, isolation };
 }

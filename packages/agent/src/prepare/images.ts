@@ -11,8 +11,13 @@ export function imageProvider(containers: ContainerRuntime): Provider {
       return async (attempt) => {
         const { hash, storedImage, progress, signal } = attempt;
         const source = { unit, hash, text: attempt.text, storedImage };
+        const provide = () =>
+          containers.provideImages(source, (pulling) => progress({ pulling }), signal);
+        // A wrong file is refused before a long pull, unless the service depends on its image.
+        const needsImage = text.includes('\nImageCheck=');
+        if (needsImage) await provide();
         if (write !== null) attempt.text = attempt.generated ??= await containers.generate(source);
-        await containers.provideImages(source, (pulling) => progress({ pulling }), signal);
+        if (!needsImage) await provide();
       };
     },
   };

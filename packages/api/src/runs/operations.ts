@@ -1,6 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import * as Type from '@sinclair/typebox';
-import { forEachLimited, InvalidInputError, messageOf, NotFoundError } from '@muster/core';
+import {
+  forEachLimited,
+  InvalidInputError,
+  knowsFeature,
+  messageOf,
+  NotFoundError,
+} from '@muster/core';
 import type { ExecRequest } from '@muster/core';
 import type { ExecsStoppedBody } from '@muster/protocol';
 import {
@@ -14,6 +20,7 @@ import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
 import { assertHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
@@ -113,12 +120,23 @@ async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<vo
     if (unit !== name) {
       throw new InvalidInputError(`unit "${unit}" differs from the name in the URL, "${name}"`);
     }
+    if (request.work.type === 'exec') await assertKnowsExec(context, machine);
     if (attachOnly !== true) {
       await units.noteRun({ type: 'run', id, unit, machine, program: programOf(request), origin });
     }
     signal.throwIfAborted();
     return open(request);
   });
+}
+
+async function assertKnowsExec({ units }: ApiContext, id: string): Promise<void> {
+  const machine = (await units.cluster()).snapshot().machines.get(id);
+  if (machine === undefined || knowsFeature(machine, 'exec')) return;
+  throw new HttpError(
+    409,
+    'older-version',
+    `the musterd of ${machine.hostname} is too old for exec: upgrade it`,
+  );
 }
 
 /** Resolves as soon as the request is known, so that its audit line does not wait for the run's end. */
@@ -134,7 +152,7 @@ function serve(exchange: HttpExchange, open: RemoteRunStarter): Promise<void> {
 
 function auditFields({ id, unit, work, attachOnly }: ExecRequest): object {
   const fields = { run: id, units: [unit], work: work.type, attachOnly };
-  if (work.type !== 'command') return fields;
+  if (!('words' in work)) return fields;
   const text = JSON.stringify(work.words);
   return text.length <= maxAuditedLength
     ? { ...fields, command: work.words }
@@ -147,7 +165,7 @@ function auditFields({ id, unit, work, attachOnly }: ExecRequest): object {
 
 /** Returns only the program's name, because readers see it and the rest may contain secrets. */
 function programOf({ work }: ExecRequest): string | null {
-  if (work.type !== 'command') return null;
+  if (!('words' in work)) return null;
   const [program = ''] = work.words.find((word) => !word.includes('='))?.split(/\s/) ?? [];
   return program.slice(0, maxProgramLength) || 'env';
 }

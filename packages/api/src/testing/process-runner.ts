@@ -29,7 +29,7 @@ export class ProcessRunner implements ExecRunner {
     const { work, nohup, attachOnly } = request;
     if (attachOnly === true) throw new ExecRefusedError('unknown-run', 'there is no such run');
     if (work.type === 'job') throw new ExecRefusedError('not-runnable', 'this is no job');
-    const [program = '', ...words] = work.type === 'command' ? work.words : ['grep', '-q', 'alarm'];
+    const [program = '', ...words] = 'words' in work ? work.words : ['grep', '-q', 'alarm'];
     const child = spawn(program, words);
     this.#running.set(request, () => child.kill());
     child.stdin.on('error', () => {});

@@ -13,7 +13,6 @@ export const verbSynonyms: ReadonlyMap<string, readonly [string, ...string[]]> =
 
 /** Commands and options that do not exist, and what to type instead. */
 export const suggestedCommands: ReadonlyMap<string, string> = new Map([
-  ['exec', 'run UNIT -- COMMAND'],
   ['get', 'list-units'],
   ['describe', 'status NAME'],
   ['delete', 'destroy UNIT'],

@@ -145,9 +145,9 @@ class LineParser {
     else this.#command = verb;
   }
 
-  /** Tells whether an operand belongs to the command of ssh or run. Operands are counted from 1. */
+  /** Tells whether an operand belongs to the command of ssh, run or exec. Operands are counted from 1. */
   #isRemote(number: number): boolean {
-    if (this.#command.name() === 'run') return number > 1;
+    if (['run', 'exec'].includes(this.#command.name())) return number > 1;
     const isTarget = this.#flags.has('--machine') || this.#flags.has('--unit') ? 0 : 1;
     return this.#command.name() === 'ssh' && number > isTarget;
   }

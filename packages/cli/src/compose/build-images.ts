@@ -1,22 +1,23 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, posix } from 'node:path';
 import type { ImageBuild } from '@muster/project-files';
 import { CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 
 /**
  * Builds images, and exports each as a folder with one file for each layer.
- * @returns the folder for each source. They are removed when the process ends.
+ * @returns the folder and the `VOLUME` paths for each source. The folders are removed when the process ends.
  */
 export async function buildImages(
   context: CommandContext,
   project: string,
   builds: readonly ImageBuild[],
-): Promise<Map<string, string>> {
+): Promise<{ folders: Map<string, string>; volumes: Map<string, string[]> }> {
+  const volumes = new Map<string, string[]>();
   const folders = new Map<string, string>();
-  if (builds.length === 0) return folders;
+  if (builds.length === 0) return { folders, volumes };
   const program = ['podman', 'docker'].find((each) => spawnSync(each, ['info']).status === 0);
   if (program === undefined)
     throw new CommandFailedError(
@@ -52,8 +53,17 @@ export async function buildImages(
     if (!existsSync(join(folder, 'oci-layout')))
       throw new CommandFailedError(`${program} exports no OCI images: use Docker 25 or later`);
     folders.set(source, folder);
+    volumes.set(source, volumesOf(program, tag));
   }
-  return folders;
+  return { folders, volumes };
+}
+
+function volumesOf(program: string, tag: string): string[] {
+  const { status, stdout } = spawnSync(program, ['image', 'inspect', tag], { encoding: 'utf8' });
+  if (status !== 0)
+    throw new CommandFailedError(`${program} cannot inspect ${tag}: nothing was changed`);
+  const [image]: { Config?: { Volumes?: object } }[] = JSON.parse(stdout);
+  return Object.keys(image?.Config?.Volumes ?? {}).map((path) => posix.resolve('/', path));
 }
 
 async function clusterPlatform({ connect }: CommandContext): Promise<string> {

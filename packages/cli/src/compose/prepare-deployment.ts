@@ -1,65 +1,145 @@
 import { cpSync, existsSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { escapeControls, serializeUnitFile } from '@muster/core';
+import { escapeControls, lastOption, serializeUnitFile, unitFactsOf } from '@muster/core';
 import {
   composeTargetName,
+  DirectoryError,
   findLosses,
   formatProblem,
   musterYamlFileName,
 } from '@muster/project-files';
-import type { ComposeDirectory, SelectedDeployment, Translation } from '@muster/project-files';
+import type {
+  ComposeClusterFacts,
+  ComposeDirectory,
+  SelectedDeployment,
+  Translation,
+} from '@muster/project-files';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import type { FileSourceLocator } from '../files/listing.ts';
 import { confirm } from '../output/confirm.ts';
 import { buildImages } from './build-images.ts';
+import { UnitImages } from './unit-images.ts';
+import type { PullOptions } from './unit-images.ts';
 
-interface PrepareOptions {
-  readonly force?: boolean;
+interface PrepareOptions extends PullOptions {
   readonly writeUnits?: boolean;
   /** Where shipped files are, unless that is the local disk. */
   readonly origin?: FileSourceLocator | undefined;
 }
 
+interface Reading {
+  readonly directory: ComposeDirectory;
+  readonly selected: SelectedDeployment;
+}
+
 /**
- * Checks a Compose project against its deployed version, and builds its images.
- * @returns the secrets that its units name, and where their files are
+ * Translates a Compose project with what the cluster knows of it, and builds and pins its images.
+ * @param read - is called again whenever more is known
+ * @returns the units, the secrets that they name, and where their files are
  */
 export async function prepareComposeDeployment(
   context: CommandContext,
-  { project, isNameGuessed, translation, warnings }: ComposeDirectory,
-  { environment }: SelectedDeployment,
+  read: (facts: ComposeClusterFacts) => Reading,
   options: PrepareOptions,
-): Promise<{ secrets: Map<string, Uint8Array>; origin: FileSourceLocator }> {
+) {
   const { terminal } = context;
-  if (isNameGuessed) {
-    if (!terminal.canPrompt || options.origin !== undefined)
-      throw new UsageError(
-        'the project has no name: write "name: NAME" into the Compose file, or say --project NAME',
-      );
-    await confirm(
-      terminal,
-      {},
-      `Name the project ${project}, after its folder? Under another name, its volumes start empty.`,
-    );
-  }
-  const prefix = environment?.prefix ?? '';
-  const deployed = await context.connect().unit(composeTargetName(prefix + project));
-  const losses = deployed === null ? [] : findLosses(deployed, translation).map(escapeControls);
+  let reading = read({});
+  const { project, isNameGuessed } = reading.directory;
+  const prefix = reading.selected.environment?.prefix ?? '';
+  const images = new UnitImages(context, options);
+  const deployed = await readDeployedFiles(images, reading.directory, prefix);
+  if (deployed.size > 0) reading = read({ deployed });
+  assertValid(reading.directory);
+  if (isNameGuessed) await confirmName(context, project, options);
+  const built = await buildImages(context, project, reading.directory.translation.builds);
+  const imageVolumes = await inspectImages(images, reading, built.volumes, options);
+  if (imageVolumes.size > 0) reading = read({ deployed, imageVolumes });
+  assertValid(reading.directory);
+  const { translation, warnings } = reading.directory;
+  const target = deployed.get(composeTargetName(project));
+  const losses = target === undefined ? [] : findLosses(target, translation).map(escapeControls);
   if (losses.length > 0 && !options.force)
     throw new CommandFailedError(losses.map((each) => `${each}, or say --force`).join('\n'));
   for (const loss of losses) terminal.printError(`warning: ${loss}`);
-  const images = await buildImages(context, project, translation.builds);
   for (const warning of warnings) terminal.printError(`warning: ${formatProblem(warning)}`);
   if (options.writeUnits)
-    for (const path of writeUnits(translation, images))
+    for (const path of writeUnits(translation, built.folders))
       terminal.printError(escapeControls(`Wrote ${path}`));
-  const secrets = [...translation.files.values()].flatMap((unit) => [...unit.secrets]);
+  const files = [...translation.files.values()];
+  const secrets = files.flatMap((unit) => [...unit.secrets]);
+  const open = target === undefined ? files.flatMap((unit) => unit.openDatabases) : [];
   return {
+    ...reading.selected,
+    units: reading.selected.units.map((unit) => images.pinned(unit)),
     secrets: new Map(secrets.map(([name, value]) => [prefix + name, value])),
-    origin: composeSourceLocator(translation, options.origin, images),
+    origin: composeSourceLocator(translation, options.origin, built.folders),
+    ...(open.length > 0 && { question: `${open.join('\n')}\nPublish that to everyone?` }),
   };
+}
+
+function assertValid({ problems }: ComposeDirectory): void {
+  if (problems.length > 0) throw new DirectoryError(problems, 'Compose files');
+}
+
+/** Returns the stored files of a project, by their names without the environment's prefix. */
+async function readDeployedFiles(images: UnitImages, directory: ComposeDirectory, prefix: string) {
+  const { project, translation } = directory;
+  const services = [...translation.project.services.keys()].flatMap((name) => [
+    `${project}-${name}.service`,
+    `${project}-${name}@.service`,
+  ]);
+  const names = [composeTargetName(project), ...services].map((name) => prefix + name);
+  await images.readDeployed(names).catch((error: unknown) => {
+    // A mistake in the file is reported even without a cluster.
+    assertValid(directory);
+    throw error;
+  });
+  return new Map([...images.deployed].map(([name, file]) => [name.slice(prefix.length), file]));
+}
+
+async function confirmName(
+  { terminal }: CommandContext,
+  project: string,
+  { origin }: PrepareOptions,
+): Promise<void> {
+  if (!terminal.canPrompt || origin !== undefined)
+    throw new UsageError(
+      'the project has no name: write "name: NAME" into the Compose file, or say --project NAME',
+    );
+  await confirm(
+    terminal,
+    {},
+    `Name the project ${project}, after its folder? Under another name, its volumes start empty.`,
+  );
+}
+
+/**
+ * Pulls the images that are to be pinned, and returns the `VOLUME` paths that each service keeps.
+ * A project without other data keeps none, because they would end its failovers unasked.
+ */
+async function inspectImages(
+  images: UnitImages,
+  { directory, selected }: Reading,
+  builtVolumes: ReadonlyMap<string, readonly string[]>,
+  options: PullOptions,
+): Promise<Map<string, readonly string[]>> {
+  const near = composeTargetName(selected.project ?? directory.project);
+  const isSticky = selected.units.some(({ name, text }) => unitFactsOf(name, text).isSticky);
+  const volumes = new Map<string, readonly string[]>();
+  for (const unit of selected.units) {
+    const service = lastOption(unit, 'X-Compose', 'Service');
+    if (service === null || unit.text === null) continue;
+    const keepsData = isSticky && !unitFactsOf(unit.name, unit.text).mayLoseData;
+    const pull = options.pull === true || lastOption(unit, 'Container', 'Pull') === 'newer';
+    if (!keepsData && !pull) continue;
+    const source = lastOption(unit, 'Container', 'Image')?.replace(/^oci:/, '') ?? '';
+    const paths =
+      builtVolumes.get(source) ?? (await images.describe(unit, { pull, near }))[0]?.volumes;
+    if (keepsData && paths?.length) volumes.set(service, paths);
+  }
+  return volumes;
 }
 
 /** Finds built images, and begins the relative paths of all layers at the first file. */

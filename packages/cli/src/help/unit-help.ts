@@ -47,6 +47,14 @@ export const unitChangeHelp = {
       ['run nightly', 'runs the job of a timer now'],
     ],
   },
+  exec: {
+    details:
+      "The command gets your terminal or standard input. Ctrl-C and --timeout stop it. Options stand before the command. The exit status is the command's, or 125 if nothing was started, or 255 if the result is unknown.",
+    examples: [
+      ['exec shop-db psql -U postgres', 'opens the client in the container of a database'],
+      ['exec shop-web', 'opens a shell'],
+    ],
+  },
   restart: {
     details: `A unit that is only loaded is started. ${naming} ${waiting}`,
     examples: [

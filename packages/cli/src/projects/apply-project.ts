@@ -99,6 +99,7 @@ async function ask(apply: Apply): Promise<void> {
   // Without a terminal, an undo that destroys nothing needs no --yes, as it is for emergencies.
   if (!terminal.canPrompt && request.undo !== undefined && destroyedBy(plan) === 0) return;
   if (terminal.canPrompt && options.output !== 'text') printPlan(terminal, apply, options);
+  if (apply.question !== undefined) await confirm(terminal, options, apply.question);
   const units = pluralize(destroyedBy(plan), 'unit');
   const question =
     request.destroy === true

@@ -22,6 +22,8 @@ export interface DesiredProject {
   readonly locator: SourceLineMapper;
   /** The bundles that the request's unit files refer to. Absent if there are none. */
   readonly bundles?: LocalBundles;
+  /** A question to ask on a terminal before the usual one. */
+  readonly question?: string;
   /** The secrets of a Compose project. Each name stands for one value for good. */
   readonly secrets?: ReadonlyMap<string, Uint8Array>;
 }

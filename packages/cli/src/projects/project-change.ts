@@ -9,9 +9,15 @@ import {
   readUnitDirectories,
   selectDeployment,
 } from '@muster/project-files';
-import type { DirectoryUnit, FileSystemReader, SelectedDeployment } from '@muster/project-files';
+import type {
+  ComposeClusterFacts,
+  DirectoryUnit,
+  FileSystemReader,
+  SelectedDeployment,
+} from '@muster/project-files';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
+import { pinQuadletImages } from '../compose/unit-images.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { assertProtectedLikeProduction } from '../environments/check-cluster.ts';
 import { findEnvironmentProblems } from '../environments/environment-problems.ts';
@@ -46,7 +52,7 @@ export async function readDesiredProject(
 }
 
 type Deployment = SelectedDeployment &
-  Pick<DesiredProject, 'secrets'> &
+  Pick<DesiredProject, 'secrets' | 'question'> &
   Pick<FileSourceOptions, 'origin'>;
 
 /**
@@ -64,21 +70,29 @@ export async function readDeployment(
     if (options.profile ?? options.writeUnits)
       throw new UsageError('--profile and --write-units need a Compose file: name it');
     const directory = await readUnitDirectories(paths, tree);
-    return { ...selectDeployment(directory, options, paths, tree), ...source };
+    const selected = selectDeployment(directory, options, paths, tree);
+    return {
+      ...selected,
+      ...source,
+      units: await pinQuadletImages(context, selected.units, options),
+    };
   }
   // Other projects start faster without the YAML library.
   const { readComposeDirectory } = await import('@muster/project-files/read-compose');
   const { prepareComposeDeployment } = await import('../compose/prepare-deployment.ts');
   const buildMode = source.origin === undefined ? 'build' : 'refuse';
   const { environment } = context;
-  const directory = readComposeDirectory(layers, { ...options, tree, environment, buildMode });
-  if (directory.problems.length > 0) throw new DirectoryError(directory.problems, 'Compose files');
-  const selected = selectDeployment(directory, options, paths, tree);
-  const prepared = await prepareComposeDeployment(context, directory, selected, {
-    ...options,
-    ...source,
-  });
-  return { ...selected, ...prepared };
+  const read = (facts: ComposeClusterFacts) => {
+    const directory = readComposeDirectory(layers, {
+      ...options,
+      ...facts,
+      tree,
+      environment,
+      buildMode,
+    });
+    return { directory, selected: selectDeployment(directory, options, paths, tree) };
+  };
+  return prepareComposeDeployment(context, read, { ...options, ...source });
 }
 
 /** Builds the project request for parsed directories, and reads the sources that units name. */
@@ -89,7 +103,7 @@ export async function buildDesiredProject(
   reading: Omit<FileSourceOptions, 'isProject'>,
 ): Promise<DesiredProject> {
   const flags = projectRequestFlags(options);
-  const { project, environment, origin, secrets } = directory;
+  const { project, environment, origin, secrets, question } = directory;
   if (project === null) {
     throw new UsageError(
       'the project has no name: write "project: NAME" into muster.yaml, or say --project NAME',
@@ -120,6 +134,7 @@ export async function buildDesiredProject(
     request,
     locator: directoryLocator(bound),
     ...(secrets && { secrets }),
+    ...(question !== undefined && { question }),
   };
   return bundles.size === 0 ? change : { ...change, bundles };
 }

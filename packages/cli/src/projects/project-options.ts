@@ -15,6 +15,7 @@ export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly most?: number;
   readonly reset?: boolean;
   readonly force?: boolean;
+  readonly pull?: boolean;
   readonly full?: boolean;
   readonly writeUnits?: boolean;
   /** If false, the plan shows neither option values nor file diffs. */
@@ -34,6 +35,7 @@ export function withDirectoryArguments(command: Command): Command {
       '<directory...>',
       'directories of unit files, or Compose files; later ones are layers over the first',
     )
+    .option('--pull', 'pin each image to the digest that its tag has in the registry now')
     .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
 }
 

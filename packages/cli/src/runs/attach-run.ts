@@ -76,9 +76,10 @@ class Attendant {
     const { work, terminal, unit } = this.#request;
     this.#isGuest = !run.isNew;
     const how = work.type === 'job' ? '' : `, as a copy of ${unit}`;
-    this.#say(
-      `${run.unit} ${run.isNew ? 'runs' : 'is already running'} on ${this.#place.hostname}${how}`,
-    );
+    if (work.type !== 'exec')
+      this.#say(
+        `${run.unit} ${run.isNew ? 'runs' : 'is already running'} on ${this.#place.hostname}${how}`,
+      );
     if (this.#outlives) return this.#follow(run);
     const takeBack = terminal === undefined ? null : attachRawTerminal(run);
     forwardStdinToRun(run).catch((error: unknown) => {

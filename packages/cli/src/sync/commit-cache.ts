@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { succeeds, tryOrNull } from '@muster/core';
+import { parseUnitFile, serializeUnitFile, succeeds, tryOrNull, withImagePins } from '@muster/core';
 import type { ProjectApplyRequest } from '@muster/protocol';
 
 /** The result of reading a commit. */
@@ -31,7 +31,7 @@ export class CommitCache {
     if (file === null) return null;
     return tryOrNull(() => {
       const content = JSON.parse(readFileSync(file, 'utf8')) as UnitsFromCommit;
-      return content.hash === hashJson(content.units) ? content : null;
+      return content.hash === hashUnits(content.units) ? content : null;
     });
   }
 
@@ -44,6 +44,16 @@ export class CommitCache {
   }
 }
 
-export function hashJson(value: unknown): string {
+/** Pins are left out, or a commit that a user has undone would look new, and be applied again. */
+export function hashUnits(units: UnitsFromCommit['units']): string {
+  const unpinned = units.map((unit) => {
+    if (!unit.file?.includes('\nPinnedImage=')) return unit;
+    const options = withImagePins(parseUnitFile(unit.file).options, []);
+    return { ...unit, file: serializeUnitFile({ options }) };
+  });
+  return hashJson(unpinned);
+}
+
+function hashJson(value: unknown): string {
   return hash('sha256', JSON.stringify(value));
 }

@@ -28,7 +28,7 @@ import {
 import type { DesiredProject } from '../projects/plan-project.ts';
 import { buildDesiredProject, readDeployment, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
-import { CommitCache, hashJson } from './commit-cache.ts';
+import { CommitCache, hashUnits } from './commit-cache.ts';
 import type { UnitsFromCommit } from './commit-cache.ts';
 import { commitSourceLocator } from './commit-listing.ts';
 import { driftLines, detectDrift } from './drift.ts';
@@ -126,7 +126,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     // new commit, and be applied again even if a user has undone it since.
     const isUnchanged = isKnown({
       project: directory.project ?? '',
-      hash: hashJson(requestedUnits(directory.units)),
+      hash: hashUnits(requestedUnits(directory.units)),
     });
     const change = await buildDesiredProject(directory, { id: id.slice(0, 7), subject }, options, {
       terminal,
@@ -135,7 +135,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
       ...(isUnchanged && { isUnchanged }),
     });
     const { units = [] } = change.request;
-    const content = { commit: id, project: change.project, units, hash: hashJson(units) };
+    const content = { commit: id, project: change.project, units, hash: hashUnits(units) };
     lastRead.save(content);
     drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
     const isDue = !isKnown(content) || needsApply(drift, options);

@@ -26,7 +26,7 @@ test('--help fits on a screen, and help --all has the rest', async () => {
 });
 
 test.each([
-  ['exec -it web sh', 2, 'use: musterctl run UNIT -- COMMAND'],
+  ['exec -it web sh', 125, 'unit "web.service" does not exist'],
   ['apply --dry-run units', 2, 'use: musterctl plan DIRECTORY'],
   ['deploy units/web@.service', 1, 'run a single file with "musterctl start"'],
   ['machine list', 2, 'use: musterctl list-machines'],

@@ -31,3 +31,30 @@ export interface ContainerRuntime {
   /** Returns undefined if the unit has no running container. */
   inspect(source: Pick<QuadletSource, 'unit' | 'text'>): Promise<RunningContainer | undefined>;
 }
+
+export interface ImageQuery {
+  readonly unit: string;
+  /** The text of a Quadlet file, which need not be stored. */
+  readonly file: string;
+  /** Whether to ask the registry which image each tag names now. */
+  readonly pull: boolean;
+  /** The secrets that the file names as `--authfile`. */
+  readonly logins?: readonly { readonly name: string; readonly value: string }[];
+}
+
+export interface ImageDescription {
+  /** The image's name in the file. */
+  readonly source: string;
+  readonly id: string;
+  /** The digest in the registry. It is set only for a tag, and with `pull`. */
+  readonly digest?: string;
+  /** Whether the tag has stood for another image so far. */
+  readonly isNew: boolean;
+  /** The paths that the image declares as `VOLUME`. */
+  readonly volumes: readonly string[];
+}
+
+export interface ImageInspector {
+  /** Pulls a unit's images as far as needed, and describes them. No tag of this machine moves. */
+  describeImages(query: ImageQuery, signal: AbortSignal): Promise<readonly ImageDescription[]>;
+}

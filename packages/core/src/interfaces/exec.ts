@@ -9,10 +9,12 @@ export interface TerminalSize {
 /**
  * What `musterctl run` executes. `command` runs `words` in a transient copy of the unit, and
  * `own-command` runs the unit's `ExecStart=` there. `job` starts the unit itself, or the service of
- * a timer. A job has no input, and only `stop` and the timeout end it early.
+ * a timer. A job has no input, and only `stop` and the timeout end it early. `exec` runs `words`
+ * inside the unit's running container.
  */
 type RunWork =
   | { readonly type: 'command'; readonly words: readonly string[] }
+  | { readonly type: 'exec'; readonly words: readonly string[] }
   | { readonly type: 'own-command' }
   | { readonly type: 'job' };
 

@@ -239,6 +239,7 @@ const fleetOptions = [
   ...preferenceOptionNames,
   ...resourceOptionNames,
   'PublicPorts',
+  'PinnedImage',
   ...routingOptionNames,
 ] as const;
 

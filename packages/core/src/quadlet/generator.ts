@@ -2,6 +2,7 @@ import { lastOption, optionValues, serializeUnitFile } from '../unit-file/parser
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { rewriteAutoPortPublish } from './auto-port.ts';
 import { quadletFileName, quadletServiceName } from './file-names.ts';
+import { resolveImagePins } from './pinned-images.ts';
 import {
   followQuadletRefs,
   lastOptionUnquoted,
@@ -21,7 +22,7 @@ export function quadletGeneratorInput(file: UnitFile, unit: string): Map<string,
   const type = quadletTypeIn(file);
   const ownName = type === null ? null : quadletFileName(unit, type);
   if (ownName === null) return new Map();
-  const { own, embedded } = splitEmbedded(file);
+  const { own, embedded } = splitEmbedded(resolveImagePins(file));
   const files = followQuadletRefs(own, (name) => embedded.get(name));
   files.set(ownName, {
     options: [...rewriteAutoPortPublish(own), ...addedOptions(own), ...instanceName(own, unit)],

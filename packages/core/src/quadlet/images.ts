@@ -1,6 +1,7 @@
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
 import { expandSpecifiers } from '../unit-file/unit-name.ts';
+import { resolveImagePins } from './pinned-images.ts';
 import {
   followQuadletRefs,
   isPodmanTrue,
@@ -52,7 +53,7 @@ export function neededImages(
   if (lastOption(file, 'Service', 'User') !== null) return [];
   const expand = (text: string): string =>
     text.replace(/%./g, (each) => specifiers[each] ?? expandSpecifiers(each, unit));
-  const { own, embedded } = splitEmbedded(file);
+  const { own, embedded } = splitEmbedded(resolveImagePins(file));
   const ownImage = readImage(own, expand);
   // An embedded pod or container is a unit of its own, which pulls its own images.
   const named = followQuadletRefs(own, (name) =>

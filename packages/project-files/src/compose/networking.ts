@@ -145,8 +145,9 @@ function publishPort(unit: UnitBuilder, port: ReturnType<typeof parsePort>): voi
     published && unit.get('x-muster', 'PublicPorts') ? ' unless the firewall closes it' : '';
   const database = databasesByPort.get(target);
   const isOpenDatabase = database && !unless && /^(?:|0\.0\.0\.0|\[::\])$/.test(address);
-  if (isOpenDatabase) unit.openDatabases.push(`${which} of ${unit.name} (${database})`);
   const remedy = isOpenDatabase ? `. To close it, write '127.0.0.1:${published}:${target}'` : '';
+  if (isOpenDatabase)
+    unit.openDatabases.push(`${unit.name} publishes ${database} at ${which}${remedy}.`);
   unit.project.findings.warn(
     item,
     `${which} of ${unit.name} is public${unless}; the project's other services do not need this line${remedy}`,

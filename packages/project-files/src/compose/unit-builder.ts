@@ -10,7 +10,7 @@ import type { ComposeValue } from './values.ts';
 export class UnitBuilder {
   readonly options: OptionWithLocation[] = [];
   readonly secrets = new Map<string, Uint8Array>();
-  /** Phrases for the well-known database ports that the service publishes to everyone. */
+  /** Sentences about the well-known database ports that the service publishes to everyone. */
   readonly openDatabases: string[] = [];
   readonly project: ComposeProject;
   /** The name in the Compose file. */
@@ -35,6 +35,8 @@ export class UnitBuilder {
   /** A service that 0.4.0 has deployed keeps the defaults of that version, so its unit stays the same. */
   get hasNewDefaults(): boolean {
     const { deployed } = this;
+    // A job's runs outlast its unit, and a new line would repeat it.
+    if (this.get('x-muster', 'Once')) return false;
     return !deployed || optionValues(deployed, 'X-Compose', 'Defaults').length > 0;
   }
 

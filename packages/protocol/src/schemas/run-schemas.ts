@@ -47,13 +47,17 @@ export const execStartRequest = strictObject({
         type: enumOf(['command']),
         words: boundedRequestArray(Type.String(), { minItems: 1 }),
       }),
+      strictObject({
+        type: enumOf(['exec']),
+        words: boundedRequestArray(Type.String(), { minItems: 1 }),
+      }),
       strictObject({ type: enumOf(['own-command']) }),
       strictObject({ type: enumOf(['job']) }),
     ],
     {
       description:
-        '`command` runs `words`, which only this type has. `own-command` runs the command of the unit in a temporary unit. `job` starts the unit itself.',
-      fault: () => 'must have the type "job", "own-command", or "command" with words',
+        '`command` runs `words` in a temporary unit, and `exec` inside the running container. `own-command` runs the command of the unit in a temporary unit. `job` starts the unit itself.',
+      fault: () => 'must have the type "job", "own-command", or "command" or "exec" with words',
     },
   ),
   terminal: Type.Optional(

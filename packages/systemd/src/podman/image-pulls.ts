@@ -15,6 +15,11 @@ interface PullOptions extends ManagerContext {
   readonly signal: AbortSignal;
 }
 
+export interface ImageToPull extends NeededImage {
+  /** Further lines of the pull's service, such as `ExecStartPost=…`. */
+  readonly commands?: readonly string[];
+}
+
 interface Pull {
   readonly ended: Promise<void>;
   readonly canceled: AbortController;
@@ -37,8 +42,13 @@ export class ImagePuller {
    * Pulls an image, or joins a pull that is running. `signal` stops it unless others wait for it.
    * @throws {PodmanError}
    */
-  async pull(image: NeededImage, signal: AbortSignal): Promise<void> {
-    const key = JSON.stringify([image.source, image.globalArgs, image.pullArgs]);
+  async pull(image: ImageToPull, signal: AbortSignal): Promise<void> {
+    const key = JSON.stringify([
+      image.source,
+      image.globalArgs,
+      image.pullArgs,
+      ...(image.commands ?? []),
+    ]);
     const id = createHash('sha1').update(key).digest('hex').slice(0, 16);
     const service = `muster-image-${id}.service`;
     const earlier = this.#pulls.get(service);
@@ -54,7 +64,7 @@ export class ImagePuller {
     await pull.ended.finally(() => signal.removeEventListener('abort', leave));
   }
 
-  #begin(service: string, image: NeededImage): Pull {
+  #begin(service: string, image: ImageToPull): Pull {
     const canceled = new AbortController();
     const ended = this.#run(service, image, canceled.signal).finally(() =>
       this.#pulls.delete(service),
@@ -64,7 +74,7 @@ export class ImagePuller {
     return pull;
   }
 
-  async #run(service: string, image: NeededImage, canceled: AbortSignal): Promise<void> {
+  async #run(service: string, image: ImageToPull, canceled: AbortSignal): Promise<void> {
     const { manager, env, directory, signal: closed } = this.#options;
     const systemctl = (verb: string): string[] => ['systemctl', `--${manager}`, verb, service];
     const log = join(directory, service);
@@ -91,11 +101,13 @@ export class ImagePuller {
   }
 }
 
-function runArguments(service: string, image: NeededImage, log: string): string[] {
-  const { source, globalArgs, pullArgs, environment } = image;
+function runArguments(service: string, image: ImageToPull, log: string): string[] {
+  const { source, globalArgs, pullArgs, environment, commands = [] } = image;
   // Make environment files optional, because one may be created only when the unit starts.
   const optional = environment.map((line) => line.replace(/^(EnvironmentFile=)-?/, '$1-'));
-  const properties = ['Type=oneshot', `StandardError=truncate:${log}`, ...optional];
+  // Each further command would truncate the file again.
+  const mode = commands.length === 0 ? 'truncate' : 'append';
+  const properties = ['Type=oneshot', `StandardError=${mode}:${log}`, ...optional, ...commands];
   const options = ['--quiet', '--collect', `--unit=${service}`, `--description=Pull of ${source}`];
   const pull = ['podman', ...globalArgs, 'image', 'pull', '--quiet', ...pullArgs, '--', source];
   return [...options, ...properties.map((property) => `--property=${property}`), ...pull];

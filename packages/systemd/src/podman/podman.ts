@@ -1,14 +1,24 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { Mutex, neededImages, parseUnitFile, quadletGeneratorPaths } from '@muster/core';
-import type { ContainerRuntime, NeededImage, QuadletSource, RunningContainer } from '@muster/core';
+import type {
+  ContainerRuntime,
+  ImageDescription,
+  ImageInspector,
+  ImageQuery,
+  NeededImage,
+  QuadletSource,
+  RunningContainer,
+} from '@muster/core';
 import { bundleImageRepository } from '@muster/core/files';
 import { pathSpecifierValues } from '../files/locations.ts';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { ContainerNetworks } from './container-network.ts';
+import { describeImages } from './describe-images.ts';
 import { withEnvironmentAliases } from './environment-aliases.ts';
 import { runQuadletGenerator } from './generator.ts';
+import { withImageCheck } from './image-check.ts';
 import { ImagePuller, pullFailureReason } from './image-pulls.ts';
 import { assertComposeVolumesListed, inspectContainer } from './inspect-container.ts';
 import { PodmanError } from './podman-error.ts';
@@ -26,7 +36,7 @@ interface PodmanOptions extends ManagerContext {
 }
 
 /** The podman of this machine. It need not be installed. */
-export class Podman implements ContainerRuntime {
+export class Podman implements ContainerRuntime, ImageInspector {
   readonly pulled: PulledImages | undefined;
   /** Only root's podman has its networks in the machine's own namespace. */
   readonly networks: ContainerNetworks | undefined;
@@ -40,6 +50,8 @@ export class Podman implements ContainerRuntime {
   readonly #pulls: ImagePuller;
   /** Serializes loads, so that a template's instances reuse the image that the first has loaded. */
   readonly #loads = new Mutex();
+  /** Serializes descriptions with `pull`, because each moves a tag for a moment. */
+  readonly #descriptions = new Mutex();
   /** The running `podman image exists` calls, whose result all units with that image share. */
   readonly #questions = new Map<string, Promise<boolean>>();
 
@@ -65,7 +77,9 @@ export class Podman implements ContainerRuntime {
       directory: join(this.#options.directory, 'quadlet'),
     };
     return this.#turns.run(async () => {
-      const stored = withEnvironmentAliases(unit, text);
+      const stored = await withImageCheck(unit, withEnvironmentAliases(unit, text), (...args) =>
+        this.#run(args),
+      );
       const file = (await this.networks?.adapt(unit, stored)) ?? stored;
       return runQuadletGenerator({ unit, hash, file }, options);
     });
@@ -95,10 +109,7 @@ export class Podman implements ContainerRuntime {
       }
       onPull(source);
       try {
-        const pull = (): Promise<void> => this.#pulls.pull(image, signal);
-        // Global arguments may name another storage, which is left alone.
-        const pulled = image.globalArgs.length === 0 ? this.pulled : undefined;
-        await (pulled?.track(source, pull) ?? pull());
+        await this.#track(image, () => this.#pulls.pull(image, signal));
       } catch (error) {
         if (policy === 'always' || !(await this.#has(image))) throw error;
       }
@@ -110,9 +121,31 @@ export class Podman implements ContainerRuntime {
     return inspectContainer(source, (...args) => this.#run(args));
   }
 
+  describeImages(query: ImageQuery, signal: AbortSignal): Promise<ImageDescription[]> {
+    const run = () =>
+      describeImages(
+        {
+          directory: this.#options.directory,
+          specifiers: pathSpecifierValues(this.#options),
+          podman: (...args) => this.#run(args),
+          has: (image) => this.#has(image),
+          pull: (image) => this.#pulls.pull(image, signal),
+          track: (image, pulls) => this.#track(image, pulls),
+        },
+        query,
+      );
+    return query.pull ? this.#descriptions.run(run) : run();
+  }
+
   /** Ends the child processes. Pulls go on. */
   close(): void {
     this.#closed.abort();
+  }
+
+  async #track(image: NeededImage, pull: () => Promise<string | void>): Promise<void> {
+    // Global arguments may name another storage, which is left alone.
+    const pulled = image.globalArgs.length === 0 ? this.pulled : undefined;
+    await (pulled?.track(image.source, pull) ?? pull());
   }
 
   async #run(args: readonly string[]): Promise<string> {

@@ -29,11 +29,14 @@ export class PulledImages {
     this.#podman = podman;
   }
 
-  /** Runs a pull, and records its image unless the machine had that before, under any name. */
-  async track(name: string, pull: () => Promise<void>): Promise<void> {
+  /**
+   * Runs a pull, and records its image unless the machine had that before, under any name.
+   * @param pull - returns the image's name if that is not `source`
+   */
+  async track(source: string, pull: () => Promise<string | void>): Promise<void> {
     const { store, log } = this.#options;
     const before = await this.#ids().catch(() => null);
-    await pull();
+    const name = (await pull()) ?? source;
     const record = async (): Promise<void> => {
       const [id, images] = [await this.#inspect(name, '{{.Id}}'), await store.load()];
       const isKnown = [...images.keys()].some((key) => key.startsWith(`${id} `));
@@ -124,7 +127,7 @@ function imageNameFinder(snapshot: ClusterSnapshot): (image: string) => boolean 
   const revisions = [...snapshot.projectRevisions.values()].flatMap((all) => [...all.values()]);
   for (const [unit, { hash }] of [snapshot, ...revisions].flatMap(({ units }) => [...units])) {
     const text = snapshot.files.get(hash) ?? '';
-    const file = /^Image=.*%/m.test(text) ? tryParseUnitFile(text) : null;
+    const file = /^(?:Image=.*%|PinnedImage=)/m.test(text) ? tryParseUnitFile(text) : null;
     if (file !== null) texts.push(...neededImages(file, unit).map(({ source }) => source));
   }
   return (image) => {

@@ -3,6 +3,7 @@ import {
   lastOption,
   parseUnitFile,
   quadletTypeIn,
+  resolveImagePins,
   ExecRefusedError,
   serializeUnitFile,
   parseUnitName,
@@ -13,6 +14,7 @@ import { asArray, asString } from '../dbus/dbus-values.ts';
 import { isGenerated } from '../files/generated-text.ts';
 import { isLeaseBound } from '../files/lease-binding.ts';
 import { readManagedUnitFile } from '../files/unit-files.ts';
+import { containerExecServices } from './exec-in-container.ts';
 import { quadletFileForExec, splitContainerServices } from './run-container.ts';
 import type { SavedExecState } from './run-notes.ts';
 import {
@@ -53,7 +55,7 @@ export function validateExecRequest(request: ExecRequest): string | null {
     return `${JSON.stringify(unit)} is not the name of a unit or an instance`;
   if (terminal !== undefined && (nohup === true || work.type === 'job'))
     return 'a job or a run with --nohup cannot have a terminal';
-  if (work.type !== 'command') return null;
+  if (!('words' in work)) return null;
   const line = work.words.join(' ');
   if (!work.words[0]) return 'the command is empty: name a program';
   if (line.includes('\0')) return 'an argument has a NUL byte: pass such data as input';
@@ -96,10 +98,15 @@ export async function planExec(
   const service = execServiceName(unit, tag);
   if (execHelperUnitName(service, 'terminal').length > maxNameLength)
     refuse(`the name of ${unit} leaves no room for that of a copy: choose a shorter instance`);
+  const kind = request.nohup ? 'nohup' : 'attached';
+  if (request.work.type === 'exec') {
+    const command = { ...request, unit, text, service, words: request.work.words };
+    const services = await containerExecServices(parts, command);
+    return { note: { ...common, service, kind, credentials: [] }, services };
+  }
   const services = await derive(parts, request, { unit, hash, text, service });
   const lease = isLeaseBound(unit, text) ? leaseBindingOptions(unit, parts.directory) : [];
   const credentials = unitFactsOf(unit, text).credentials.map(({ name }) => name);
-  const kind = request.nohup ? 'nohup' : 'attached';
   return {
     note: { ...common, service, kind, credentials },
     services: { ...services, copy: { options: [...services.copy.options, ...lease] } },
@@ -111,7 +118,7 @@ async function derive(
   request: ExecRequest,
   { unit, hash, text, service }: Record<'unit' | 'hash' | 'text' | 'service', string>,
 ): Promise<ExecServiceUnits> {
-  const file = parseUnitFile(text);
+  const file = resolveImagePins(parseUnitFile(text));
   const read = (property: string): Promise<string> => units.ofService(unit, property);
   const [user, slice] = await Promise.all([read('User'), read('Slice')]);
   const original = { unit, file, user, slice };

@@ -94,7 +94,7 @@ export function leaseBindingOptions(unit: string, directory: string): UnitOption
  */
 export function addExecServiceOptions(
   copy: UnitFile,
-  { unit, timeoutMs }: ExecRequest,
+  { unit, work, timeoutMs }: ExecRequest,
   streams: readonly string[],
 ): UnitFile {
   const isList = optionValues(copy, 'Service', 'ExecStart').length > 1;
@@ -108,6 +108,7 @@ export function addExecServiceOptions(
     ...(timeoutMs === undefined ? [] : [`${limit}=${Math.ceil(timeoutMs) + 1000}ms`]),
     ...streams,
   ];
-  const description = parseOptionLines('Unit', [`Description=Run in a copy of ${unit}`]);
+  const place = work.type === 'exec' ? 'the container' : 'a copy';
+  const description = parseOptionLines('Unit', [`Description=Run in ${place} of ${unit}`]);
   return { options: [...description, ...copy.options, ...parseOptionLines('Service', lines)] };
 }

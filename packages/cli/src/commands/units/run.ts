@@ -10,7 +10,9 @@ import { localTerminalInfo } from '../../runs/local-streams.ts';
 import { exitOfRunResult } from '../../runs/run-exit.ts';
 import type { RunExitStatus } from '../../runs/run-exit.ts';
 
-interface Options {
+export interface RunOptions {
+  /** Whether the command runs inside the unit's container, instead of in a copy of the unit. */
+  readonly inContainer?: boolean;
   readonly machine?: string;
   readonly nohup?: boolean;
   readonly tty: boolean;
@@ -31,7 +33,7 @@ export function defineRunVerb(verb: Command, context: CommandContext): void {
     .option('--no-tty', 'give the command no terminal')
     .option('--stop', 'stop the runs of the unit')
     .action(async (argument: string, words: string[]) => {
-      const options = verb.optsWithGlobals<Options>();
+      const options = verb.optsWithGlobals<RunOptions>();
       const name = unitNameOf(argument);
       if (options.stop === true) {
         if (words.length === 0 && options.nohup !== true) return stop(context, name, options);
@@ -46,7 +48,7 @@ export async function runInUnit(
   context: CommandContext,
   name: string,
   words: readonly string[],
-  options: Options,
+  options: RunOptions,
 ): Promise<void> {
   const { status, message } = await run(context, name, words, options).catch(notStarted);
   if (message !== null) context.terminal.printError(escapeControls(message));
@@ -57,7 +59,7 @@ async function run(
   context: CommandContext,
   name: string,
   words: readonly string[],
-  options: Options,
+  options: RunOptions,
 ): Promise<RunExitStatus> {
   const { machine, nohup = false, tty, timeout } = options;
   const client = context.connect();
@@ -69,7 +71,7 @@ async function run(
     id: process.getBuiltinModule('node:crypto').randomBytes(8).toString('hex'),
     bootId: place.bootId,
     unit: place.unit,
-    work: isJob ? { type: 'job' } : { type: 'command', words },
+    work: isJob ? { type: 'job' } : { type: options.inContainer ? 'exec' : 'command', words },
     ...(terminal === null ? {} : { terminal }),
     ...(nohup && !isJob ? { nohup } : {}),
     ...(timeout === undefined ? {} : { timeoutMs: Math.ceil(timeout * 1000) }),
@@ -79,7 +81,7 @@ async function run(
 async function stop(
   { connect, terminal }: CommandContext,
   name: string,
-  { machine }: Options,
+  { machine }: RunOptions,
 ): Promise<void> {
   const client = connect();
   const only = machine === undefined ? undefined : await findMachine(client, machine);

@@ -1,0 +1,142 @@
+import { ApiError } from '@muster/client';
+import {
+  holderAssignmentsOf,
+  knowsFeature,
+  messageOf,
+  neededImages,
+  parseUnitFile,
+  unitFactsOf,
+} from '@muster/core';
+import type { ClusterSnapshot, ImageQuery } from '@muster/core';
+import {
+  imageQueryRequest,
+  imagesResponse,
+  localImageQueryRequest,
+} from '@muster/protocol/schemas/image-schemas';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
+import { addAuditFields } from '../http/audit.ts';
+import type { ApiContext } from '../http/context.ts';
+import type { HttpExchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import { peerUnreachableError } from '../http/peers.ts';
+import { readValidJson } from '../v1/check-body.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
+import { resolveRunTarget } from './choose-place.ts';
+import { peerClientOf } from './reach-runner.ts';
+
+export const imageOperations: OperationsByPath = {
+  '/v1/images': {
+    POST: {
+      summary:
+        'Has a machine pull and describe the images of a unit file. It prefers the machine of `unit`, and then that of `near`. No tag on the machine moves.',
+      body: imageQueryRequest,
+      responses: { 200: imagesResponse },
+      errors: ['not-placed', 'machine-unreachable', 'older-version', 'refused'],
+      handle: describeImages,
+    },
+  },
+  '/v1/local/images': {
+    POST: {
+      roles: ['server'],
+      isLocal: true,
+      worksOnWorkers: true,
+      summary: 'Pulls and describes the images of a unit file on this machine.',
+      body: localImageQueryRequest,
+      responses: { 200: imagesResponse },
+      errors: ['not-placed', 'refused'],
+      handle: async (exchange, context) =>
+        describeHere(
+          context,
+          await readValidJson(exchange, localImageQueryRequest),
+          exchange.signal,
+        ),
+    },
+  },
+};
+
+async function describeImages(exchange: HttpExchange, context: ApiContext) {
+  const request = await readValidJson(exchange, imageQueryRequest);
+  const { unit, near = unit } = request;
+  const snapshot = (await context.units.cluster()).snapshot();
+  if (request.pull) assertFeatureSupported(snapshot, 'pinnedImages');
+  const query = { ...request, logins: await readLogins(context, request) };
+  const holders = [unit, near]
+    .flatMap((name) => unitsNamed(snapshot, name))
+    .flatMap((name) => holderAssignmentsOf(snapshot, name).map(({ machine }) => machine));
+  // A worker gets only the secrets of its own units.
+  const others = query.logins.length === 0 ? [...snapshot.machines.keys()].sort() : [];
+  const machine = [...holders, context.self.machineId, ...others]
+    .flatMap((id) => snapshot.machines.get(id) ?? [])
+    .find((each) => each.podman !== undefined && knowsFeature(each, 'pinnedImages'))?.id;
+  if (machine === undefined) throw noPodmanError();
+  addAuditFields(exchange.req, { machine, units: [unit] });
+  const { images } = await describeOn(context, machine, query, exchange.signal);
+  const running = unitsNamed(snapshot, unit)
+    .flatMap((name) => [...(snapshot.states.get(name)?.values() ?? [])])
+    .flatMap(({ container }) => container?.imageId ?? []);
+  // The machine knows only its own tag, which suffices for a unit that does not run.
+  if (running.length === 0 || images.length !== 1) return { images };
+  return {
+    images: images.map((image) => ({ ...image, isNew: running.some((id) => id !== image.id) })),
+  };
+}
+
+function unitsNamed(snapshot: ClusterSnapshot, name: string): readonly string[] {
+  return resolveRunTarget(snapshot, name)?.units ?? [];
+}
+
+/** Reads the secrets that the file names as logins of registries. */
+async function readLogins({ units }: ApiContext, { unit, file }: ImageQuery) {
+  const args = neededImages(parseUnitFile(file), unit, { '%t': '/run' }).flatMap(
+    ({ pullArgs }) => pullArgs,
+  );
+  const logins = [];
+  for (const { name } of unitFactsOf(unit, file).credentials) {
+    if (!args.includes(`--authfile=/run/credstore/${name}`)) continue;
+    const stored = await units.credentials.read(name);
+    if (!stored)
+      throw new HttpError(
+        409,
+        'refused',
+        `the login ${name} is not set: use "musterctl credential set ${name}"`,
+      );
+    logins.push({ name, value: Buffer.from(stored.value).toString() });
+  }
+  return logins;
+}
+
+async function describeOn(
+  context: ApiContext,
+  machine: string,
+  query: ImageQuery,
+  signal: AbortSignal,
+) {
+  if (machine === context.self.machineId) return describeHere(context, query, signal);
+  const peer = await peerClientOf(context, machine);
+  return peer.describeLocalImages(query, signal).catch((cause: unknown) => {
+    if (cause instanceof ApiError && cause.code === 'refused')
+      throw new HttpError(409, 'refused', cause.message);
+    throw peerUnreachableError(`machine ${machine} does not respond: ${messageOf(cause)}`, cause);
+  });
+}
+
+async function describeHere(
+  { containers, self }: ApiContext,
+  query: ImageQuery,
+  signal: AbortSignal,
+) {
+  if (containers === undefined) throw noPodmanError();
+  try {
+    return { images: await containers.describeImages(query, signal) };
+  } catch (error) {
+    throw new HttpError(409, 'refused', `${self.hostname}: ${messageOf(error)}`);
+  }
+}
+
+function noPodmanError(): HttpError {
+  return new HttpError(
+    409,
+    'not-placed',
+    'no machine with podman can pull it before the unit is placed',
+  );
+}

@@ -1,0 +1,117 @@
+import { ApiError, isTooOld } from '@muster/client';
+import {
+  escapeControls,
+  forEachLimited,
+  imagePinsOf,
+  imageReferencesOf,
+  serializeUnitFile,
+  withImagePins,
+} from '@muster/core';
+import type { ImageDescription, ImagePin, UnitFile } from '@muster/core';
+import type { DirectoryUnit } from '@muster/project-files';
+import { CommandFailedError } from '../args/errors.ts';
+import type { CommandContext } from '../connection/context.ts';
+
+export interface PullOptions {
+  readonly pull?: boolean;
+  readonly force?: boolean;
+}
+
+type Context = CommandContext & { readonly signal?: AbortSignal };
+
+const readsAtOnce = 8;
+
+/** Asks the cluster about the images of a project's units, and writes their digests into the files. */
+export class UnitImages {
+  /** The stored files of those units given to `readDeployed` that exist. */
+  readonly deployed = new Map<string, UnitFile>();
+  readonly #context: Context;
+  readonly #options: PullOptions;
+  readonly #pins = new Map<string, readonly ImagePin[]>();
+
+  constructor(context: Context, options: PullOptions) {
+    this.#context = context;
+    this.#options = options;
+  }
+
+  async readDeployed(names: readonly string[]): Promise<void> {
+    await forEachLimited(names, readsAtOnce, async (name) => {
+      const file = await this.#context.connect().unit(name);
+      if (file === null) return;
+      this.deployed.set(name, file);
+      this.#pins.set(name, imagePinsOf(file));
+    });
+  }
+
+  /**
+   * Has a machine describe a unit's images. With `pull`, it also renews their pins.
+   * @returns nothing if that has failed, and the apply may go on
+   */
+  async describe(
+    unit: DirectoryUnit,
+    query: { readonly pull: boolean; readonly near?: string },
+  ): Promise<readonly ImageDescription[]> {
+    const { terminal, connect, signal } = this.#context;
+    const { name } = unit;
+    terminal.progress(`Pulling the image of ${name}`);
+    try {
+      const file = serializeUnitFile(this.pinned(unit));
+      const { images } = await connect().describeImages({ ...query, unit: name, file }, signal);
+      if (query.pull)
+        this.#pins.set(
+          name,
+          images.flatMap((image) => this.#pinFor(name, image)),
+        );
+      return images;
+    } catch (error) {
+      if (!(error instanceof ApiError)) throw error;
+      this.#reportFailure(name, error, query.pull);
+      return [];
+    } finally {
+      terminal.progress(null);
+    }
+  }
+
+  /** Returns the unit with its pins. A file that has its own keeps them. */
+  pinned(unit: DirectoryUnit): DirectoryUnit {
+    const pins = this.#pins.get(unit.name) ?? [];
+    if (unit.text === null || pins.length === 0 || imagePinsOf(unit).length > 0) return unit;
+    const options = withImagePins(unit.options, pins);
+    return { ...unit, options, text: serializeUnitFile({ options }) };
+  }
+
+  #pinFor(unit: string, { source: tag, digest, isNew }: ImageDescription): ImagePin[] {
+    if (digest === undefined) return [];
+    const deployed = this.deployed.get(unit) ?? { options: [] };
+    const before = imagePinsOf(deployed).find((pin) => pin.tag === tag);
+    if (before?.digest === digest) return [before];
+    const isRunning = before === undefined && !isNew && imageReferencesOf(deployed).includes(tag);
+    return [{ tag, digest, restarts: !isRunning }];
+  }
+
+  #reportFailure(unit: string, error: ApiError, wasPull: boolean): void {
+    const { pull = false, force = false } = this.#options;
+    // An older cluster, or a reader's login, must still be able to plan what it could before.
+    const isUnsupported = isTooOld(error) || ['older-version', 'not-placed'].includes(error.code);
+    const why = error.code === 'no-such-path' ? 'this musterd is too old' : error.message;
+    const message = escapeControls(
+      `the image of ${unit} was not ${wasPull ? 'updated' : 'inspected'}: ${why}`,
+    );
+    if (wasPull && !force && (pull || !isUnsupported))
+      throw new CommandFailedError(`${message}; --force goes on without that`);
+    if (wasPull || !isUnsupported) this.#context.terminal.printError(`warning: ${message}`);
+  }
+}
+
+/** Gives Quadlet units the pins of their deployed versions, or with `--pull` new ones. */
+export async function pinQuadletImages(
+  context: Context,
+  units: readonly DirectoryUnit[],
+  options: PullOptions,
+): Promise<DirectoryUnit[]> {
+  const own = units.filter((unit) => unit.text !== null && imageReferencesOf(unit).length > 0);
+  const images = new UnitImages(context, options);
+  await images.readDeployed(own.map(({ name }) => name));
+  if (options.pull) for (const unit of own) await images.describe(unit, { pull: true });
+  return units.map((unit) => images.pinned(unit));
+}

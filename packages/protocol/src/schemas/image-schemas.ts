@@ -1,0 +1,25 @@
+import * as Type from '@sinclair/typebox';
+import { unitName } from './requests.ts';
+import { boundedRequestArray, objectList, strictObject } from './schema.ts';
+
+export const imageQueryRequest = strictObject({
+  unit: unitName,
+  file: Type.String({ description: 'The Quadlet file. The unit need not exist.' }),
+  pull: Type.Boolean({ description: 'Asks the registry which image each tag names now.' }),
+  near: Type.Optional(unitName),
+});
+
+export const localImageQueryRequest = strictObject({
+  ...imageQueryRequest.properties,
+  logins: boundedRequestArray(strictObject({ name: Type.String(), value: Type.String() }), {}),
+});
+
+export const imagesResponse = Type.Object({
+  images: objectList('Images that are neither on the machine nor in a registry are left out.', {
+    source: Type.String({ description: 'The name in the file.' }),
+    id: Type.String(),
+    digest: Type.Optional(Type.String({ description: 'Set for a tag, with `pull`.' })),
+    isNew: Type.Boolean({ description: 'The unit has had another image under this name.' }),
+    volumes: Type.Array(Type.String(), { description: 'The paths of `VOLUME`.' }),
+  }),
+});

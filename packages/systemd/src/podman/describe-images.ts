@@ -1,0 +1,157 @@
+import { randomBytes } from 'node:crypto';
+import { mkdir, rm, writeFile } from 'node:fs/promises';
+import { join, posix } from 'node:path';
+import {
+  imagePinsOf,
+  imageRepositoryOf,
+  neededImages,
+  parseUnitFile,
+  withImagePins,
+} from '@muster/core';
+import type { ImageDescription, ImageQuery, NeededImage } from '@muster/core';
+import type { ImageToPull } from './image-pulls.ts';
+import type { RunPodman } from './inspect-container.ts';
+import { PodmanError } from './podman-error.ts';
+
+interface ImageStore {
+  /** musterd's runtime directory. */
+  readonly directory: string;
+  readonly specifiers: Readonly<Record<string, string>>;
+  readonly podman: RunPodman;
+  readonly has: (image: NeededImage) => Promise<boolean>;
+  readonly pull: (image: ImageToPull) => Promise<void>;
+  /** Runs pulls, and records the image whose name they return, so that it is removed once unused. */
+  readonly track: (image: NeededImage, pulls: () => Promise<string>) => Promise<void>;
+}
+
+interface Inspected {
+  readonly Id: string;
+  readonly Digest: string;
+  readonly RepoDigests: readonly string[];
+  readonly Config?: { readonly Volumes?: object };
+}
+
+const localTransport = /^(?:oci|dir|(?:oci|docker)-archive|docker-daemon|containers-storage):/;
+
+/** Implements `ImageInspector`. */
+export async function describeImages(
+  store: ImageStore,
+  query: ImageQuery,
+): Promise<ImageDescription[]> {
+  const stored = parseUnitFile(query.file);
+  const file = query.pull ? { options: withImagePins(stored.options, []) } : stored;
+  const descriptions: ImageDescription[] = [];
+  for (const needed of neededImages(file, query.unit, store.specifiers)) {
+    const { source, name, policy } = needed;
+    if (localTransport.test(source)) continue;
+    const isLocal = policy === 'never' || /^(?:localhost\/|(?:sha256:)?[0-9a-f]{64}$)/.test(source);
+    const isPresent = await store.has(needed);
+    if (isLocal && !isPresent) continue;
+    await withLogin(store, needed, query, async (image) => {
+      if (!isPresent) await store.track(image, () => store.pull(image).then(() => source));
+      const current = await inspect(store, image, name);
+      const canMove = query.pull && !isLocal && name === source && !source.includes('@');
+      const pinned = imagePinsOf(stored).find(({ tag }) => tag === source)?.digest;
+      const newest = canMove ? await pullNewest(store, image, current.Id, pinned) : null;
+      const { Id: id, Config } = newest ?? current;
+      const volumes = Object.keys(Config?.Volumes ?? {}).map((path) => posix.resolve('/', path));
+      descriptions.push({
+        source,
+        id,
+        volumes,
+        isNew: id !== current.Id,
+        ...(newest && { digest: newest.Digest }),
+      });
+    });
+  }
+  return descriptions;
+}
+
+/**
+ * Pulls the image that a tag names in its registry, and leaves the tag on the current image: a unit
+ * without a pin must not get the new one from a mere plan. The pull's own service moves the tag
+ * back, so this also holds if musterd dies.
+ * @param pinned - the digest to prefer, if the image has several
+ */
+async function pullNewest(
+  store: ImageStore,
+  image: NeededImage,
+  currentId: string,
+  pinned: string | undefined,
+): Promise<Inspected> {
+  const repository = imageRepositoryOf(image.source);
+  const temporary = `${repository}:muster-${randomBytes(6).toString('hex')}`;
+  const tagCommand = (...names: string[]): string =>
+    ['podman', ...image.globalArgs, 'tag', '--', ...names]
+      .map((word) => JSON.stringify(word))
+      .join(' ');
+  const commands = [
+    `ExecStartPost=${tagCommand(image.source, temporary)}`,
+    `ExecStopPost=${tagCommand(currentId, image.source)}`,
+  ];
+  let reference = '';
+  await store.track(image, async () => {
+    await store.pull({ ...image, commands });
+    try {
+      const { Digest, RepoDigests } = await inspect(store, image, temporary);
+      const known = [Digest, ...RepoDigests.map((each) => each.replace(/.*@/, ''))];
+      const digests = new Set([...known.filter((each) => each === pinned), ...known]);
+      reference = await pullFirst(
+        store,
+        image,
+        [...digests].map((each) => `${repository}@${each}`),
+      );
+      return reference;
+    } finally {
+      await store.podman(...image.globalArgs, 'untag', '--', temporary, temporary);
+    }
+  });
+  return { ...(await inspect(store, image, reference)), Digest: reference.replace(/.*@/, '') };
+}
+
+/** podman also lists digests from other registries, so only a pull shows which one all machines can get. */
+async function pullFirst(
+  store: ImageStore,
+  image: NeededImage,
+  [source = '', ...others]: readonly string[],
+): Promise<string> {
+  try {
+    await store.pull({ ...image, source });
+    return source;
+  } catch (error) {
+    if (!(error instanceof PodmanError) || others.length === 0) throw error;
+    return pullFirst(store, image, others);
+  }
+}
+
+async function inspect(
+  { podman }: ImageStore,
+  { globalArgs }: NeededImage,
+  name: string,
+): Promise<Inspected> {
+  const [found]: [Inspected] = JSON.parse(
+    await podman(...globalArgs, 'image', 'inspect', '--', name),
+  );
+  return found;
+}
+
+/** Provides the registry's login in a temporary file, because the unit's secrets may not be here yet. */
+async function withLogin(
+  { directory }: ImageStore,
+  image: NeededImage,
+  { logins = [] }: ImageQuery,
+  use: (image: NeededImage) => Promise<void>,
+): Promise<void> {
+  const login = logins.find(({ name }) =>
+    image.pullArgs.includes(`--authfile=/run/credstore/${name}`),
+  );
+  if (login === undefined) return use(image);
+  const path = join(directory, 'pulls', `login-${randomBytes(6).toString('hex')}`);
+  await mkdir(join(directory, 'pulls'), { recursive: true, mode: 0o700 });
+  try {
+    await writeFile(path, login.value, { mode: 0o600 });
+    await use({ ...image, pullArgs: [...image.pullArgs, `--authfile=${path}`] });
+  } finally {
+    await rm(path, { force: true });
+  }
+}
