@@ -28,6 +28,7 @@ import { projectOperations } from './projects/operations.ts';
 import { restoreOperations } from './restores/operations.ts';
 import { failedChangeOperations } from './rolling-updates/operations.ts';
 import { ingressRouteOperations } from './routes/operations.ts';
+import { imageOperations } from './runs/image-operations.ts';
 import { runOperations } from './runs/operations.ts';
 import { portForwardOperations } from './runs/port-forward.ts';
 import { etcdServerOperations } from './servers/operations.ts';
@@ -87,6 +88,7 @@ export const apiOperations: OperationsByPath = {
   ...dataOperations,
   ...timerOperations,
   ...ingressRouteOperations,
+  ...imageOperations,
   ...runOperations,
   ...portForwardOperations,
   ...credentialOperations,

@@ -32,6 +32,7 @@ export const verbs: Readonly<Record<string, () => Promise<DefineVerb>>> = {
   run: async () => (await import('./commands/units/run.ts')).defineRunVerb,
   'port-forward': async () =>
     (await import('./commands/units/port-forward.ts')).definePortForwardVerb,
+  exec: async () => (await import('./commands/units/exec.ts')).defineExecVerb,
   scale: async () => (await import('./commands/units/scale.ts')).defineScaleVerb,
   destroy: async () => (await import('./commands/units/destroy.ts')).defineDestroyVerb,
   'list-machines': async () =>

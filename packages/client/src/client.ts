@@ -48,6 +48,7 @@ import {
   streamResponseBody,
 } from './read-response.ts';
 import { restoreHoldClient, restoreNoticeClient } from './restore-client.ts';
+import { imageClient } from './image-client.ts';
 import { remoteExecClient } from './run-client.ts';
 import { createTransport, getViaLocalSocket, sendRequest } from './transport.ts';
 import type { ApiClientOptions, HttpRequestSpec, TransportOptions } from './transport.ts';
@@ -139,6 +140,7 @@ function clientOver(
     ...projectClient(calls, postUnits),
     ...restoreHoldClient(calls),
     ...bundles,
+    ...imageClient(request),
     ...remoteExecClient(calls, transport, timeoutMs),
     ...restoreNoticeClient(transport),
 

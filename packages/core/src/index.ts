@@ -248,7 +248,13 @@ export type {
   ClusterSnapshot,
   ClusterView,
 } from './interfaces/cluster-view.ts';
-export type { ContainerRuntime, QuadletSource } from './interfaces/containers.ts';
+export type {
+  ContainerRuntime,
+  ImageDescription,
+  ImageInspector,
+  ImageQuery,
+  QuadletSource,
+} from './interfaces/containers.ts';
 export type { RunningContainer } from './model/unit-state.ts';
 export type {
   CredentialRegistry,
@@ -405,6 +411,14 @@ export {
 export { neededImages, qualifiedImageName, splitArguments } from './quadlet/images.ts';
 export type { NeededImage } from './quadlet/images.ts';
 export { dockerRunWritableMounts, writableQuadletMounts } from './quadlet/mounts.ts';
+export {
+  imagePinsOf,
+  imageReferencesOf,
+  imageRepositoryOf,
+  resolveImagePins,
+  withImagePins,
+} from './quadlet/pinned-images.ts';
+export type { ImagePin } from './quadlet/pinned-images.ts';
 export { noQuadletReason, podmanMismatch, unsupportedKeyReason } from './quadlet/podman-version.ts';
 export {
   embeddedQuadletOptions,

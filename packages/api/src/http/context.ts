@@ -3,6 +3,7 @@ import type {
   Clock,
   EtcdMemberProber,
   ExecRunner,
+  ImageInspector,
   Machine,
   Origin,
   PlacementExplainer,
@@ -120,6 +121,7 @@ export interface ApiContext extends PeerContext {
 
   /** Executes the commands of `musterctl run`. Absent if this machine runs no units. */
   readonly runner?: ExecRunner | undefined;
+  readonly containers?: ImageInspector;
   /** The bundles on this machine's disk. Absent if it stores none. */
   readonly bundles?: ServedBundles;
   /** The files of the units that this machine has kept since a restore, if any. */

@@ -91,7 +91,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
     operands += 1;
     if (operands === 2 && statusAt >= 0) others.splice(statusAt, 1);
     const isSshCommand = command?.name() === 'ssh' && operands > (namesTarget(others) ? 0 : 1);
-    if (isSshCommand || (command?.name() === 'run' && operands > 1)) {
+    if (isSshCommand || (['run', 'exec'].includes(command?.name() ?? '') && operands > 1)) {
       return [...verbs, ...others, '--', ...argv.slice(at)];
     }
     others.push(word);
@@ -255,6 +255,7 @@ const latestVerbs: ReadonlySet<string> = new Set([
   'new',
   'setup',
   'data',
+  'exec',
   'env',
   'port-forward',
 ]);

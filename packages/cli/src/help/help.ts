@@ -51,7 +51,7 @@ const verbsByHeading = {
   'Projects:': 'new plan apply sync rollout limits',
   'Inspecting and monitoring:':
     'cat status explain journal events top web list-units list-unit-files list-timers files notify',
-  'Single units:': 'submit load start stop unload restart run scale destroy move data',
+  'Single units:': 'submit load start stop unload restart run exec scale destroy move data',
   'Machines and scheduling:':
     'list-machines metadata cordon uncordon drain reboot updates machine brake cluster rebalance ssh',
   'Servers and backups:': 'servers backup backup-storage restore recover accept',
