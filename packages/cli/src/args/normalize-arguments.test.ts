@@ -88,6 +88,8 @@ describe('normalizing the command line', () => {
     ['projects', 'rollout show'],
     ['routes list', 'routes'],
     ['journal logs', 'journal logs'],
+    ['ex web', 'explain web'],
+    ['exec -it web ls -l', 'exec -it web -- ls -l'],
     ['run web ps exec', 'run web -- ps exec'],
     ['--timeout 5 rollout status -o json shop', 'rollout show --timeout 5 -o json shop'],
     ['rollout status', 'rollout show status'],

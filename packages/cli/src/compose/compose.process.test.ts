@@ -78,3 +78,10 @@ test('written units replace the Compose file, change nothing, and are not overwr
   const { out } = await cli().musterctl('plan', '-o', 'json', 'My_App');
   expect(JSON.parse(out)).toMatchObject({ project: 'app', hasChanges: false });
 });
+
+test('a new project asks before it publishes a database', async () => {
+  put({ 'compose.yaml': `name: app\n${services("ports: ['5432:5432']")}` });
+  const shown = await cli().onTerminal('musterctl', ['apply', 'My_App'], {}, 'n\n');
+  expect(shown).toMatch(/PostgreSQL.*'127.0.0.1:5432:5432'.*to everyone\?.*nothing was changed/s);
+  expect(await apply()).toMatchObject({ status: 0 });
+});

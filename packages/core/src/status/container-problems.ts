@@ -65,7 +65,7 @@ export const findDifferingImages: ProblemFinder = ({ snapshot }) => {
       subject,
       title: `${ownerOf(group[0].unit)} runs different images as ${escapeControls(group[0].image)}`,
       why: lines.sort().join('\n'),
-      remedy: 'Write an exact version or a digest in Image=, or add Pull=newer and restart them.',
+      remedy: 'Write an exact version or a digest in Image=, or use apply --pull.',
       ...affected(group),
     };
   });

@@ -78,7 +78,11 @@ test.each(['A=x$sword', 'A="sword', 'sword fish'])(
 
 test.each([
   ['', 'Image=docker.io/library/web:1\n'],
-  ['', '[X-Compose]\nService=web\n'],
+  ['', '[X-Compose]\nImageCheck=yes\nService=web\n'],
+  ['!!merge <<: { user: a }', '--user=a'],
+  ['healthcheck: { disable: false, retries: 9 }', 'HealthRetries=9'],
+  ['ports: [5432]', 'PublishPort=127.0.0.1::5432'],
+  ['restart: on-failure', 'RemainAfterExit=yes'],
   ['user: "1000"', 'ip_unprivileged_port_start=0'],
   ['volumes: [./.config:/c]', 'Volume=p_dir--config:/c'],
   ['container_name: site', 'alias=web,alias=site'],
@@ -107,7 +111,14 @@ test.each([
   ['enviroment: []', 'did you mean environment?'],
   ['constructor: 1', 'is not supported'],
   ['image: other', 'image is in line 3 already'],
-  ['user: $WHO', 'the variable WHO is not set'],
+  ['user: $API_KEY', 'the variable API_KEY is not set'],
+  ['environment: [DB_PASSWORD=a$b]', 'the variable b is not set'],
+  ['volumes: [$ROOT/db:/db]', 'the variable ROOT is not set'],
+  ['x-muster: { RouteAllow: $OFFICE }', 'the variable OFFICE is not set'],
+  ['extends: web', 'extend each other'],
+  ['extends: other', 'has no service other'],
+  ['extends: { file: b.yaml, service: a }', 'b.yaml does not exist'],
+  ['ports: [80:80]\n    scale: 2', 'replicas cannot share port 80'],
   ['user: ${WHO', 'write a variable as'],
   ['user: *who', 'no anchor &who'],
   ['user: &a [*a]', 'an anchor contains itself'],
@@ -123,7 +134,7 @@ test.each([
   ['tmpfs: /x:uid=1', 'mode=1777'],
   ['depends_on: [db]', 'there is no service db'],
   ['depends_on: [web]', 'wait for each other'],
-  ['deploy: { replicas: 2 }', 'write 0 or 1'],
+  ['deploy: { replicas: many }', 'from 0 to 99'],
   ['x-muster: { Route: a.test }', 'routes need one port'],
   ['x-muster: { Check: "/\\n[Service]" }', 'remove the line break'],
 ])('%j is refused', (line, text) => {
@@ -133,7 +144,9 @@ test.each([
 });
 
 test('all refusals come at once, and keys without an effect only warn', () => {
-  const found = read(web('gpus: all', 'logging: {}', 'ports: [a, b]', 'environment: [A=$A, B=$B]'));
+  const found = read(
+    web('gpus: all', 'logging: {}', 'ports: [a, b]', 'environment: [KEY=$A, B=$KEY]'),
+  );
   expect(found.problems.map((each) => each.split(':')[1])).toEqual(['4', '6', '6', '7', '7']);
   expect(found.warnings).toEqual(['compose.yaml:5: this key has no effect in muster']);
 });
@@ -229,4 +242,67 @@ test.each([
 ])('after %j, %j with an empty variable loses %s', (before, after, loss) => {
   const target = parseUnitFile(read(web(before), { '.env': 'A=a' }).target);
   expect(findLosses(target, read(web(after), { '.env': 'A=' }).translation).join()).toMatch(loss);
+});
+
+test('an unset variable is empty, with a warning', () => {
+  expect(read(web('environment: [MAIL=$MAIL]'))).toMatchObject({
+    web: expect.stringContaining('Environment=MAIL=\n'),
+    warnings: ['compose.yaml:4: the variable MAIL is not set, so it is empty'],
+  });
+});
+
+test.each([
+  ['./init:/docker-entrypoint-initdb.d', 'init/a.sql', true],
+  ['./settings.py:/a.py', 'settings.py', true],
+  ['./rules:/etc/rules', 'rules/a/b.yml', true],
+  ['./rules:/etc/rules:rw', 'rules/a.yml', false],
+  ['./data:/etc/app', 'data/a.conf', false],
+  ['./config:/config', 'config/a/app.db', false],
+  ['./photos:/srv', 'photos/a.jpg', false],
+])('%s with %s is shipped: %s', (mount, file, isShipped) => {
+  const found = read(web(`volumes: [${mount}]`), { [file]: 'a' });
+  expect(found.web.includes(`Volume=${mount}:ro`)).toBe(isShipped);
+  expect(found.problems).toHaveLength(isShipped ? 0 : 1);
+});
+
+test('extends and include keep the paths and variables of their files', () => {
+  const found = read(
+    `include: [db/compose.yaml]\n${web('extends: { file: base/a.yaml, service: b }', 'environment: [B=2]')}`,
+    {
+      'base/a.yaml':
+        'services: { a: { environment: [A=1, B=1] }, b: { extends: a, volumes: [./a.conf:/a] } }',
+      'db/compose.yaml':
+        'services: { db: { image: "db:$TAG", environment: [TAG], env_file: a.env } }',
+      'db/.env': 'TAG=16',
+      'db/a.env': 'C=3',
+    },
+  );
+  expect(found).toMatchObject({ problems: [], secrets: ['C=3\nTAG=16\n'] });
+  expect(found.web).toContain('Volume=./base/a.conf:/a:ro\nEnvironment=A=1\nEnvironment=B=2\n');
+});
+
+test.each([
+  ['include: [compose.yaml]', 'include each other'],
+  ['services: { web: { image: other } }', 'also defines web'],
+])('an included file with %j is refused', (text, problem) => {
+  expect(read(`include: [b.yaml]\n${web()}`, { 'b.yaml': text }).problems.join()).toContain(
+    problem,
+  );
+});
+
+test('replicas are instances, and a dependent waits for each', () => {
+  const found = read(`${web('depends_on: [app]')}\n  app: { image: a, scale: 2, volumes: [/a] }`);
+  expect(found.names).toEqual(expect.arrayContaining(['p-app@.service', 'p-app@2.service']));
+  expect(found.web).toContain('After=p-app@1.service\nAfter=p-app@2.service');
+  expect(found.target).toContain('Data=p_app.1--a\nData=p_app.2--a');
+});
+
+test("an image's volume stays without the image, and PostgreSQL's new path is refused", () => {
+  const withImage = (path: string) => ({ imageVolumes: new Map([['web', [path]]]) });
+  const first = read(web(), {}, withImage('/var/lib/postgresql/data'));
+  const deployed = new Map([['p-web.service', parseUnitFile(first.web)]]);
+  expect(first.target).toContain('Data=p_web--var--lib--postgresql--data');
+  expect(read(web(), {}, { deployed }).web).toBe(first.web);
+  const { problems } = read(web(), {}, { deployed, ...withImage('/var/lib/postgresql') });
+  expect(problems.join()).toContain('would ignore the data');
 });

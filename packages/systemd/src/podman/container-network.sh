@@ -17,7 +17,9 @@ published_rule='ct status dnat return'
 is_available() {
   local network=$1 status=0
   mkdir -p "$state/empty"
-  podman run --rm --cgroups=disabled --log-driver=none --security-opt=label=disable \
+  # A service of its own keeps the expected error out of the unit's log.
+  systemd-run --quiet --wait --collect --description="Trial of $network" --property=LogLevelMax=crit \
+    podman run --rm --cgroups=disabled --log-driver=none --security-opt=label=disable \
     --network="$network" --rootfs "$state/empty" /none &>/dev/null || status=$?
   ((status == 127))
 }
