@@ -94,7 +94,9 @@ async function pullNewest(
     await store.pull({ ...image, commands });
     try {
       const { Digest, RepoDigests } = await inspect(store, image, temporary);
-      const known = [Digest, ...RepoDigests.map((each) => each.replace(/.*@/, ''))];
+      const all = RepoDigests.map((each) => each.replace(/.*@/, ''));
+      // `Digest` stands for one architecture, so that of the index comes first.
+      const known = [...all.filter((each) => each !== Digest), Digest];
       const digests = new Set([...known.filter((each) => each === pinned), ...known]);
       reference = await pullFirst(
         store,
