@@ -81,6 +81,7 @@ export class BackupSupervisor {
     for (const unit of units) {
       const duty = dueBackupDuty({ snapshot, machine, ...times }, unit, records.get(unit));
       if (duty !== null) await this.#start(snapshot, unit, duty);
+      else if (records.get(unit)?.verifiedWeek) this.#lastStarts.delete(`verify ${unit}`);
     }
     return units
       .map((unit) => records.get(unit))
