@@ -34,12 +34,12 @@ export function dataBackupLines(backups: readonly DataBackup[], now: number): st
   return more > 0 ? [...lines, `  and ${more} more: musterctl data list`] : lines;
 }
 
-/** Returns a line for `explain` if a backup has stopped the unit. */
-export function backupStopLines(backups: readonly DataBackup[], name: string): string[] {
+/** Returns a note for `explain` if a backup has stopped the unit. */
+export function backupStopNotes(backups: readonly DataBackup[], name: string): string[] {
   return backups
     .filter(({ stopped }) => stopped?.includes(name))
     .map(
       ({ unit }) =>
-        `  note: a backup has stopped it. To give that up: musterctl stop ${backupUnitsOf(unit).job}`,
+        `a backup has stopped it. To give that up: musterctl stop ${backupUnitsOf(unit).job}`,
     );
 }

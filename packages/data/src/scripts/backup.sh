@@ -20,8 +20,6 @@ readonly RUN_ID
 readonly HOLD_UNIT=muster-hold-$RUN_ID.service
 # restic ends with this status if a file has vanished or cannot be read.
 readonly INCOMPLETE=3
-# timeout ends with this status, or with a greater one if it had to kill.
-readonly TIMED_OUT=124
 # Both restic and du take these options.
 EXCLUDES=()
 for excluded in ${MUSTER_EXCLUDES:-}; do
@@ -190,7 +188,7 @@ has_cluster_backups() {
 }
 
 open_or_create_repository() {
-  local location reason status=0 digest
+  local location reason status=0 digest began=$SECONDS
   location=$(project_repository)
   use_unit_repository "$UNIT"
   if [[ $location != *:* ]] && ! is_on_another_disk "$location" "$@"; then
@@ -198,7 +196,8 @@ open_or_create_repository() {
       'mount that disk and create the directory, or use a remote repository'
   fi
   reason=$(contact unlock) || status=$?
-  if ((status >= TIMED_OUT)) && ! says_no_repository "$reason"; then
+  # Storages have many words for a missing repository, so any quick refusal may mean that.
+  if ((status != 0 && SECONDS - began >= 10)) && ! says_no_repository "$reason"; then
     fail "cannot open the repository: $reason"
   elif ((status != 0)); then
     create_repository "$location" "$reason"

@@ -33,7 +33,11 @@ const ctl = (args: string): Promise<string> =>
 const untilStatus = (text: RegExp) => untilText(() => ctl('status'), text);
 const untilHealthy = () => untilText(() => ctl('status --exit-code >&2 && echo fine'), 'fine');
 const untilTrue = (condition: string) =>
-  lab.sh(1, `timeout 300 sh -c 'until ${condition}; do sleep 1; done'`);
+  lab.sh(
+    1,
+    `timeout 300 sh -c 'until ${condition}; do sleep 1; done' ||
+    { journalctl -n 30 -u wiki-backup; exit 1; }`,
+  );
 const untilBackedUp = () => untilTrue(`test -e ${record}/backed-up -a ! -e ${record}/attempts`);
 
 beforeAll(async () => {

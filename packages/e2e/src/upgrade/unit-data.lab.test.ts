@@ -59,3 +59,9 @@ test('backups, disk images and the lease guard of 0.4.0 go on with the new scrip
   expect(series).toEqual([series?.[0], series?.[0]]);
   expect(await invocations()).toBe(before);
 });
+
+test('a snapshot of 0.4.0 is listed and restored [nightly]', async () => {
+  const [{ id }] = JSON.parse(await sh('musterctl data list shop-db -o json'));
+  await sh(`musterctl data restore --yes --snapshot ${id} shop-db`);
+  expect(await sh('cat /var/lib/db/note')).toBe('before');
+});

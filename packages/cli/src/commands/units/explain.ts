@@ -6,7 +6,7 @@ import type { PlacementExplainBody } from '@muster/protocol';
 import { CommandFailedError } from '../../args/errors.ts';
 import { expandBraces } from '../../args/expand-braces.ts';
 import type { CommandContext } from '../../connection/context.ts';
-import { backupStopLines } from '../../output/backup-lines.ts';
+import { backupStopNotes } from '../../output/backup-lines.ts';
 import { explanationLines } from '../../output/explanation-lines.ts';
 import { machineLabeler } from '../../output/machine-label.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
@@ -70,11 +70,9 @@ async function print(
   const machineOf = machineLabeler(await connect().machines(), full);
   const { hasColour } = terminal;
   const backups = await connect().dataBackups();
-  const texts = explanations.map((each) =>
-    [
-      ...explanationLines(each, { machineOf, full, hasColour }),
-      ...backupStopLines(backups, each.unit),
-    ].join('\n'),
-  );
+  const texts = explanations.map((each) => {
+    const notes = [...each.notes, ...backupStopNotes(backups, each.unit)];
+    return explanationLines({ ...each, notes }, { machineOf, full, hasColour }).join('\n');
+  });
   terminal.print(texts.join('\n\n'));
 }
