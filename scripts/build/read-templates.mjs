@@ -3,6 +3,8 @@ import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 
 const top = path.resolve(import.meta.dirname, '../../packages/cli/templates');
+/** The shop has this script, because its folder has to work wherever it is copied. */
+const postgresScript = path.resolve(import.meta.dirname, '../../units/shop/db/postgres.sh');
 
 /** Returns the files as JSON: a list of pairs of a path, which begins with the stack, and a text. */
 export function readTemplates() {
@@ -10,5 +12,8 @@ export function readTemplates() {
     .filter((name) => statSync(path.join(top, name)).isFile())
     .map((name) => name.replaceAll(path.sep, '/'))
     .sort();
-  return JSON.stringify(files.map((name) => [name, readFileSync(path.join(top, name), 'utf8')]));
+  return JSON.stringify([
+    ...files.map((name) => [name, readFileSync(path.join(top, name), 'utf8')]),
+    ['parts/postgres/units/scripts/postgres.sh', readFileSync(postgresScript, 'utf8')],
+  ]);
 }

@@ -88,7 +88,7 @@ export const projectHelp = {
       'It needs no cluster, and prints the steps that are left before the first deploy. If "units" exists, it writes nothing. For node, django and php it also writes a .musterignore, unless there is one.',
     examples: [
       ['new node --host shop.example.com', 'writes the units for a Node.js program'],
-      ["new node --with postgres --migrate 'node migrate.js'", 'adds a database and its migration'],
+      ['new node --with postgres --migrate bin/migrate', 'adds a database and its migration'],
       ['new static --project docs', 'writes the project docs, which serves the folder dist'],
     ],
   },

@@ -38,8 +38,9 @@ export function readApplication(stack: string, choices: Choices): Application {
 
 /** Turns a shell command into a value of `ExecStart=`, which itself ignores the unit's `PATH`. */
 function execLine(command: string): string {
-  const isPlain = command.split(' ').every((word) => quoteWord(word) === word);
-  return isPlain && command.startsWith('node ') ? command : `sh -c ${quoteWord(command)}`;
+  const words = command.split(' ');
+  const isPlain = words.every((word) => quoteWord(word) === word);
+  return isPlain && words[0] === 'node' ? command : `sh -c ${quoteWord(command)}`;
 }
 
 function readIfPresent(path: string): string | null {

@@ -1,1 +1,0 @@
-../../../../../../../units/shop/db/postgres.sh
