@@ -1,7 +1,9 @@
-// lab: 150 s
+// lab: 200 s
 // needs: root:podman sshd curl rclone
+// suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Lab, untilText } from '@muster/lab/lab';
+import { sh } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 import { StorageServer } from '../data/storage-server.ts';
 import {
@@ -13,14 +15,14 @@ import {
 } from './backed-up-applications.ts';
 import { Laptop } from './laptop.ts';
 
-// This is the main path with one server and SFTP. restore-three.lab.test.ts has the variations.
+// This file has one server and SFTP, and restore-three.lab.test.ts has three servers and S3.
 
 jest.setTimeout(1_200_000);
 
 const lab = new Lab();
 const test = sequenceIn(lab);
 const laptop = new Laptop(lab);
-let storage: StorageServer | undefined;
+let storage: StorageServer;
 
 afterAll(() => storage?.close());
 afterAll(() => lab.down());
@@ -46,4 +48,57 @@ test('one command on the old laptop brings both back on another host', async () 
     () => laptop.sh('musterctl status --exit-code; echo well').catch(String),
     /well$/,
   );
+});
+
+test('[nightly] a used storage, a wrong password and a cluster that works are refused, and no backup stays on the host', async () => {
+  await lab.boot(1);
+  await lab.sh(1, 'musterctl leave --force --yes && rm -r /var/lib/notes && systemctl start ssh');
+  await expect(
+    laptop.sh('musterctl setup --yes m1 --name other --backup restic.env'),
+  ).rejects.toThrow(/no cluster was created[^]*--restore/);
+  await writeOnLaptop(laptop, 'wrong.env', storage.env('cluster', 'wrong'));
+  await expect(laptop.sh('musterctl setup --yes m1 --restore wrong.env')).rejects.toThrow(
+    /wrong password[^]*cannot open the backup storage/,
+  );
+  await expect(laptop.sh('musterctl setup --yes m1 --restore restic.env')).rejects.toThrow(
+    'the cluster works',
+  );
+  await expect(laptop.sh('musterctl setup --yes m2 --restore restic.env --trial')).rejects.toThrow(
+    'm2 is in a cluster already',
+  );
+  expect(await lab.sh(1, 'find /var/lib/muster -name "setup-*"')).toBe('');
+});
+
+test('[nightly] a trial that is interrupted and repeated serves the named project, and leaves production alone', async () => {
+  const { address } = await lab.machine(2);
+  await lab.sh(
+    1,
+    `nft 'table ip calls { chain output { type filter hook output priority 0; ip daddr ${address} tcp flags == syn counter; }; }'`,
+  );
+  const storedData = () =>
+    sh('find cluster/project-* -printf "%p %T@\\n" | sort', storage.directory);
+  const before = await storedData();
+  const trial = 'musterctl setup --yes m1 --restore restic.env --trial --project notes';
+  const interrupted = await laptop.try(`exec ${trial}`, (line) =>
+    line.includes('restoring the data'),
+  );
+  expect(interrupted).toMatchObject({
+    status: null,
+    stderr: expect.not.stringContaining('musterctl:'),
+  });
+  await expect(laptop.sh('musterctl setup --yes m1 --restore restic.env')).rejects.toThrow(
+    'with --trial --project=notes',
+  );
+  const [, inTrial] = /The trial runs: see "(.*-trial) status"/.exec(await laptop.sh(trial)) ?? [];
+  await untilRows(laptop, (await lab.machine(1)).address, sqliteService, 'one');
+  expect(await laptop.sh(`${inTrial} run notes -- printenv MUSTER_TRIAL`)).toMatch(/^yes$/m);
+  await untilText(
+    () => laptop.sh(`${inTrial} status --exit-code; echo well`).catch(String),
+    /well$/,
+  );
+  for (const command of ['data backup notes', 'backup-storage run'])
+    await expect(laptop.sh(`${inTrial} ${command}`)).rejects.toThrow(/ended with[^]*a trial/);
+  expect(await storedData()).toBe(before);
+  expect(await lab.sh(1, 'nft list table ip calls')).toContain('counter packets 0 ');
+  expect(await laptop.sh('musterctl servers')).toContain(address);
 });

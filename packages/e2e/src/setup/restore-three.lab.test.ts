@@ -1,10 +1,9 @@
-// lab: 700 s
+// lab: 500 s
 // needs: root:podman sshd curl rclone
 // suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { pushImage, putFiles, registry, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, untilText } from '@muster/lab/lab';
-import { sh } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 import { StorageServer } from '../data/storage-server.ts';
 import {
@@ -26,8 +25,8 @@ const lab = new Lab();
 const test = sequenceIn(lab);
 const laptop = new Laptop(lab);
 const applications = [sqliteService, composeProject];
-/** This machine has the registry, and runs the trial. */
-const spare = 1;
+/** This machine has the registry. */
+const registryHost = 1;
 const oldHosts = [2, 3, 4];
 const newHosts = [5, 6, 7];
 const restore = 'musterctl setup --yes m5 m6 m7 --restore restic.env';
@@ -36,19 +35,19 @@ const addressOf = async (machine: number) => (await lab.machine(machine)).addres
 let storage: StorageServer;
 
 async function serveImage(): Promise<void> {
-  const address = await addressOf(spare);
-  for (const machine of [spare, ...oldHosts, ...newHosts]) {
+  const address = await addressOf(registryHost);
+  for (const machine of [registryHost, ...oldHosts, ...newHosts]) {
     await lab.sh(machine, `echo ${address} registry.test >>/etc/hosts`);
     await putFiles(lab, machine, {
       '/etc/containers/registries.conf.d/lab.conf': `[[registry]]\nlocation="${registry}"\ninsecure=true\n`,
     });
   }
-  await putFiles(lab, spare, {
+  await putFiles(lab, registryHost, {
     '/etc/docker/registry/config.yml':
       'version: 0.1\nstorage: { filesystem: { rootdirectory: /var/lib/docker-registry } }\nhttp: { addr: ":5000" }\n',
   });
-  await lab.sh(spare, 'systemctl restart docker-registry');
-  await untilPrinted(lab, spare, `busybox wget -qO- http://${registry}/v2/ || true`, '{}');
+  await lab.sh(registryHost, 'systemctl restart docker-registry');
+  await untilPrinted(lab, registryHost, `busybox wget -qO- http://${registry}/v2/ || true`, '{}');
   await pushImage(lab, '1');
 }
 
@@ -65,59 +64,6 @@ test('three servers back up a SQLite service and a Compose project', async () =>
   const address = await addressOf(2);
   await Promise.all(applications.map((app) => deployAndBackUp(laptop, address, app)));
   await laptop.sh('musterctl backup-storage run');
-});
-
-test('a used storage, a wrong password and a cluster that works are refused, and no backup stays on the host', async () => {
-  await expect(onNewLaptop('musterctl setup --yes m1 --backup restic.env')).rejects.toThrow(
-    /no cluster was created[^]*--restore/,
-  );
-  await writeOnLaptop(laptop, 'wrong.env', storage.env('cluster', 'wrong'));
-  await expect(laptop.sh('musterctl setup --yes m1 --restore wrong.env')).rejects.toThrow(
-    /wrong password[^]*cannot open the backup storage/,
-  );
-  await expect(laptop.sh('musterctl setup --yes m1 --restore restic.env')).rejects.toThrow(
-    'the cluster works',
-  );
-  await expect(laptop.sh('musterctl setup --yes m2 --restore restic.env')).rejects.toThrow(
-    'm2 is in a cluster already',
-  );
-  expect(await lab.sh(spare, 'find /var/lib/muster -name "setup-*"')).toBe('');
-});
-
-test('a trial that is interrupted and repeated serves the named project, and leaves production alone', async () => {
-  const others = (await Promise.all(oldHosts.map(addressOf))).join();
-  await lab.sh(
-    spare,
-    `nft 'table ip calls { chain output { type filter hook output priority 0; ip daddr { ${others} } tcp flags == syn counter; }; }'`,
-  );
-  const storedData = () =>
-    sh('find cluster/project-* -printf "%p %T@\\n" | sort', storage.directory);
-  const before = await storedData();
-  const trial = 'musterctl setup --yes m1 --restore restic.env --trial --project notes';
-  const interrupted = await laptop.try(`exec ${trial}`, (line) =>
-    line.includes('restoring the data'),
-  );
-  expect(interrupted).toMatchObject({
-    status: null,
-    stderr: expect.not.stringContaining('musterctl:'),
-  });
-  await expect(laptop.sh('musterctl setup --yes m1 --restore restic.env')).rejects.toThrow(
-    'with --trial --project=notes',
-  );
-  const [, inTrial] = /The trial runs: see "(.*-trial) status"/.exec(await laptop.sh(trial)) ?? [];
-  await untilRows(laptop, await addressOf(spare), sqliteService, 'one');
-  expect(await laptop.sh(`${inTrial} list-unit-files`)).not.toContain('wiki');
-  expect(await laptop.sh(`${inTrial} run notes -- printenv MUSTER_TRIAL`)).toMatch(/^yes$/m);
-  await untilText(
-    () => laptop.sh(`${inTrial} status --exit-code; echo well`).catch(String),
-    /well$/,
-  );
-  for (const command of ['data backup notes', 'backup-storage run'])
-    await expect(laptop.sh(`${inTrial} ${command}`)).rejects.toThrow(/ended with[^]*a trial/);
-  expect(await storedData()).toBe(before);
-  expect(await lab.sh(spare, 'nft list table ip calls')).toContain('counter packets 0 ');
-  expect(await laptop.sh('musterctl servers')).toContain('3 servers vote');
-  await lab.sh(spare, 'systemctl stop musterd muster-etcd');
 });
 
 test('after the loss of all servers, one command on a new laptop brings back every row', async () => {
