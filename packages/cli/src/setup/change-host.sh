@@ -168,6 +168,7 @@ init_cluster() {
     echo 'a restore is unfinished here: run setup with --restore again'
     return 1
   fi
+  end_restore
   note_pending "init $address"
   if ! output=$(musterctl init --address "$address" -o json 2>&1); then
     echo "$output"
@@ -182,6 +183,7 @@ init_cluster() {
 # The token is on standard input.
 join_cluster() {
   local role=$1 address=$2
+  end_restore
   note_pending "$role"
   musterctl join --wait 2m "$address" -
   rm "$pending_file"

@@ -10,7 +10,7 @@ import type { Host } from './ssh-host.ts';
 
 /**
  * Finds the snapshots that a restore would take from the cluster's storage. They serve only for the
- * plan, which says so if one is unknown, as when a project has a repository of its own.
+ * plan, which says so if one was not found.
  */
 export async function readLatestSnapshots(
   host: Host,
@@ -24,7 +24,7 @@ export async function readLatestSnapshots(
   if (key === null) return snapshots;
   const secrets = { variables: parseResticEnv(storage.text), projectsKey: key.trim() };
   const restored = { cluster: clusterId, restore: { id: '', at: Infinity } };
-  for (const { unit, project, lastSuccess } of backedUp) {
+  for (const { unit, project } of backedUp.filter(({ hasOwnStorage }) => !hasOwnStorage)) {
     const variables = projectBackupVariables(secrets, project);
     const repository = `${variables['RESTIC_REPOSITORY']}/${unit}`;
     const input = formatResticEnv({ ...variables, RESTIC_REPOSITORY: repository });
@@ -33,8 +33,7 @@ export async function readLatestSnapshots(
     const latest = tryOrNull(() =>
       chooseSnapshot(parseSnapshots(json), { ...restored, unit, id: undefined }),
     );
-    // If the cluster knew a later backup, the project has moved to another repository.
-    if (latest !== null && latest.at >= (lastSuccess ?? 0)) snapshots.set(unit, latest);
+    if (latest !== null) snapshots.set(unit, latest);
   }
   return snapshots;
 }

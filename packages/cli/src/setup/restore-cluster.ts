@@ -210,6 +210,8 @@ async function resumeCluster(setup: Restoration, contents: BackupContents): Prom
       'checking the backup storage',
       ['backup-storage', 'set', '--force', '-'],
       storage.text,
+    ).catch((error: unknown) =>
+      warn(context, [`the cluster keeps the storage setting of its backup: ${messageOf(error)}`]),
     );
   await run('starting the units', ['accept', '--yes']);
   const added = newPackages.filter((name) => !contents.packages.includes(name));

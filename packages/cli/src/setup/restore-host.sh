@@ -33,7 +33,10 @@ fetch_backup() {
   fi
   install -d -m 0700 /var/lib/muster "$restore_directory"
   umask 077
-  read_storage 3h dump --path /cluster.backup latest cluster.backup >"$backup_file"
+  if ! read_storage 3h dump --path /cluster.backup latest cluster.backup >"$backup_file"; then
+    echo 'cannot read the latest backup: for an earlier one, see docs/guides/disaster-recovery.md'
+    return 1
+  fi
   musterctl restore --dry-run -o json "$backup_file" "$@" >"$contents_file.new"
   sync "$backup_file" "$contents_file.new"
   mv "$contents_file.new" "$contents_file"
@@ -60,6 +63,7 @@ restore_cluster() {
     if [[ ! -e /var/lib/muster/membership.json && ! -e /var/lib/muster/restore/ready.json ]]; then
       rm "${pending_file:?}"
       end_restore
+      echo 'Nothing was restored. To rehearse beside a cluster that works, run setup with --trial.'
     fi
     return 1
   fi

@@ -12,7 +12,16 @@ const contents: BackupContents = {
   hasStorage: true,
   projects: ['shop'],
   trialProjects: null,
-  backedUp: [{ unit: 'db.service', project: 'shop', machine: 'old-a', lastSuccess: 2 * hour }],
+  backedUp: [
+    {
+      unit: 'db.service',
+      project: 'shop',
+      machine: 'old-a',
+      hasOwnStorage: true,
+      lastSuccess: 2 * hour,
+    },
+  ],
+  unplaced: ['late.service'],
   notBackedUp: [{ unit: 'mail.service', machine: 'old-b' }],
   tied: [{ unit: 'gpu.service', option: 'MachineMetadata=gpu=yes' }],
   jobs: [{ unit: 'migrate.service', project: 'shop', at: 4 * hour }],
@@ -26,11 +35,18 @@ test('the plan has the age of the snapshot, or else of the last one that the clu
   expect(restorePlanLines(contents, new Map(), 10 * hour).at(-1)).toContain('at most 8h');
 });
 
+test("the plan gives no age if the cluster's storage lacks the snapshot", () => {
+  const backedUp = contents.backedUp.map((each) => ({ ...each, hasOwnStorage: false }));
+  expect(restorePlanLines({ ...contents, backedUp }, new Map(), 10 * hour).at(-1)).toContain(
+    'none found',
+  );
+});
+
 test('the warnings name waiting units, and migrations only if they are newer than the data', () => {
   const subjects = (at: number) =>
     restoreWarnings(contents, snapshotAt(at)).map((line) => line.split('.')[0]);
-  expect(subjects(3 * hour)).toEqual(['mail', 'gpu', 'migrate']);
-  expect(subjects(5 * hour)).toEqual(['mail', 'gpu']);
+  expect(subjects(3 * hour)).toEqual(['mail', 'late', 'gpu', 'migrate']);
+  expect(subjects(5 * hour)).toEqual(['mail', 'late', 'gpu']);
 });
 
 const operation = { unit: 'db.service', kind: 'restore', phase: 'switching', at: 11 } as const;

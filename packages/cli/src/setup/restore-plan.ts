@@ -15,9 +15,10 @@ export function restorePlanLines(
   now: number,
 ): string[] {
   const { cluster, savedAt, machines, logins, packages, projects, trialProjects } = contents;
-  const rows = contents.backedUp.map(({ unit, lastSuccess }) => {
+  const rows = contents.backedUp.map(({ unit, hasOwnStorage, lastSuccess }) => {
     const found = snapshots.get(unit);
     if (found !== undefined) return [unit, ageText(found.at, now), formatByteSize(found.bytes)];
+    if (!hasOwnStorage) return [unit, 'none found', '-'];
     return [unit, lastSuccess === null ? 'unknown' : `at most ${ageText(lastSuccess, now)}`, '-'];
   });
   return [
@@ -35,12 +36,16 @@ export function restorePlanLines(
 
 /** Lists the things that a restore on new machines does not bring back by itself. */
 export function restoreWarnings(contents: BackupContents, snapshots: LatestSnapshots): string[] {
-  const { backedUp, notBackedUp, tied, jobs, machines } = contents;
+  const { backedUp, unplaced, notBackedUp, tied, jobs, machines } = contents;
   const hostname = (id: string): string => machines.find((each) => each.id === id)?.hostname ?? id;
   return [
     ...notBackedUp.map(
       ({ unit, machine }) =>
         `${unit} has no backup, and waits for its data on ${hostname(machine)}: "musterctl machine forget ${machine}" starts it empty`,
+    ),
+    ...unplaced.map(
+      (unit) =>
+        `${unit} had no machine at the time of the backup: if it has saved data since, it waits for "musterctl data restore ${unit}"`,
     ),
     ...tied.map(
       ({ unit, option }) =>

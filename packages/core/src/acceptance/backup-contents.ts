@@ -1,4 +1,5 @@
-import { backupUnitsOf, unitsWithBackup } from '../data/backup-job.ts';
+import { backupSecretOf, backupUnitsOf, unitsWithBackup } from '../data/backup-job.ts';
+import { isGeneratedBackupSecret } from '../data/backup-secret.ts';
 import { currentFactsOf, currentFileOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Unit } from '../model/unit.ts';
@@ -26,9 +27,13 @@ interface UnitsInBackup {
     readonly unit: string;
     readonly project: string;
     readonly machine: string;
+    /** The project has a secret of its own, instead of using the cluster's storage. */
+    readonly hasOwnStorage: boolean;
     /** The last backup that the cluster knew of. The storage may have later ones. */
     readonly lastSuccess: number | null;
   }[];
+  /** The launched units with `Backup=` that had no machine yet. */
+  readonly unplaced: readonly string[];
   /** The sticky units whose data no backup covers. */
   readonly notBackedUp: readonly { readonly unit: string; readonly machine: string }[];
   /** The units that ask for a machine ID, or for metadata that a new machine does not have. */
@@ -55,13 +60,18 @@ export function unitsInBackup(records: ClusterSnapshot, now: number): UnitsInBac
       .filter(({ unit }) => withBackup.includes(unit))
       .map(({ unit, machine }) => {
         const history = mergeTimerHistory(records, backupUnitsOf(unit).timer, now);
+        const secret = records.credentials.get(backupSecretOf(projectOf(unit)));
         return {
           unit,
           machine,
           project: projectOf(unit),
+          hasOwnStorage: secret !== undefined && !isGeneratedBackupSecret(secret),
           lastSuccess: history?.lastSuccess ?? null,
         };
       }),
+    unplaced: withBackup.filter(
+      (unit) => !records.pins.has(unit) && records.units.get(unit)?.desiredState === 'launched',
+    ),
     notBackedUp: pinned.filter(({ unit }) => !covered.has(unit)),
     tied: units
       .filter(({ desiredState }) => desiredState !== 'inactive')

@@ -69,3 +69,16 @@ describe("another unit's directories", () => {
     expect(() => match(['a', 'b'], ['x', 'y'])).toThrow('but the units use');
   });
 });
+
+test.each([
+  ['from before the restore', '2027-01-09', ['used=2', 'restore=earlier'], 'ee06'],
+  ['of its own', '2027-01-11', ['used=2', 'restore=this'], 'ee06'],
+  ['of version 0.4.0, which has no tag of the restore', '2027-01-11', [], 'ee06'],
+  ['of the original, which has gone on', '2027-01-11', ['used=2'], 'aa02'],
+  ['of another restore', '2027-01-11', ['used=2', 'restore=other'], 'aa02'],
+])('the default of a restored cluster with a snapshot %s', (_, time, more, expected) => {
+  const newer = { id: 'ee06', time, hostname: 'own', tags: [...tags, ...more] };
+  const all = [...snapshots, ...parseSnapshots(JSON.stringify([newer]))];
+  const own = { cluster: 'own', restore: { id: 'this', at: Date.parse('2027-01-10') } };
+  expect(chooseSnapshot(all, { ...own, unit: 'db.service', id: undefined }).id).toBe(expected);
+});

@@ -18,6 +18,8 @@ export interface DataSnapshot {
   readonly paths: readonly string[];
   /** The id of the cluster's latest restore at that time. */
   readonly restore?: string | undefined;
+  /** Version 0.4.0 has taken it, which did not record the restore. */
+  readonly isRestoreUnknown?: boolean;
   /** The unit had started empty while the storage could not say whether it has snapshots. */
   readonly isUnchecked: boolean;
   /** A repair has removed unreadable data from it. */
@@ -52,6 +54,7 @@ export function parseSnapshots(json: string): DataSnapshot[] {
       usedBytes: Math.min(bytes, Number(tag('used')) * 1024 || bytes),
       paths,
       restore: tag('restore'),
+      isRestoreUnknown: tag('restore') === undefined && tag('used') === undefined,
       isUnchecked: tag('start') === 'unchecked',
       isPartial: tags.includes('repaired'),
     };
@@ -60,7 +63,8 @@ export function parseSnapshots(json: string): DataSnapshot[] {
 }
 
 export function isOwnSnapshot(snapshot: DataSnapshot, own: ClusterIdentity): boolean {
-  return snapshot.cluster === own.cluster && isOwnHistory(snapshot, own.restore ?? null);
+  if (snapshot.cluster !== own.cluster) return false;
+  return snapshot.isRestoreUnknown === true || isOwnHistory(snapshot, own.restore ?? null);
 }
 
 /** Returns the snapshot whose id begins with `id`, or without one the cluster's latest. */

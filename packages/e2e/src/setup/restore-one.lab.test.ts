@@ -84,7 +84,7 @@ test('[nightly] a trial that is interrupted and repeated serves the named projec
   );
   expect(interrupted).toMatchObject({
     status: null,
-    stderr: expect.not.stringContaining('musterctl:'),
+    stderr: expect.not.stringContaining('error:'),
   });
   await expect(laptop.sh('musterctl setup --yes m1 --restore restic.env')).rejects.toThrow(
     'with --trial --project=notes',

@@ -348,7 +348,16 @@ test('the units that need attention on new machines are found', async () => {
     ['sync', 'sync.service', 'MachineMetadata=muster-role=server'],
   ]);
   expect(unitsInBackup(records, now)).toEqual({
-    backedUp: [{ unit: 'db.service', project: 'shop', machine: 'm1', lastSuccess: null }],
+    backedUp: [
+      {
+        unit: 'db.service',
+        project: 'shop',
+        machine: 'm1',
+        hasOwnStorage: false,
+        lastSuccess: null,
+      },
+    ],
+    unplaced: [],
     notBackedUp: [{ unit: 'mail.service', machine: 'm1' }],
     tied: [{ unit: 'mail.service', option: 'MachineMetadata=mail=yes' }],
     jobs: [{ unit: 'migrate.service', project: 'shop', at: now }],
