@@ -11,7 +11,7 @@ const djangoPackages = [
   'python3-django',
   'python3-gunicorn',
   'python3-whitenoise',
-  'python3-psycopg',
+  'python3-psycopg', 'libjs-jquery',
 ];
 
 /** The first three lines fit only the laptop. */
