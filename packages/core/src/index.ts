@@ -574,6 +574,7 @@ export {
   maxProjectVariables,
   mergeVariables,
   podmanFlagsVariable,
+  pointsToLocalMachine,
   templateVariables,
   variableNamesIn,
   variableNeedsQuotes,

@@ -108,3 +108,22 @@ test.each([
   await expect(change({ A: 'a b' })).rejects.toThrow(message);
   expect(await names()).toEqual([]);
 });
+
+test("a second import does not replace production's database with the laptop's", async () => {
+  await change({ DATABASE_URL: 'postgres://db.example.org/shop' });
+  const local = { DATABASE_URL: 'postgres://localhost/shop' };
+  expect(await change(local, true)).toMatchObject({ changed: [], skipped: ['DATABASE_URL'] });
+  expect(await change(local)).toMatchObject({ changed: ['DATABASE_URL'] });
+});
+
+test("the plan says that Django's key does not come from a variable", async () => {
+  await cluster.root.setCredential('shop-secret-key', Buffer.from('a'));
+  await change({ SECRET_KEY: 'b' });
+  expect(
+    await planWarnings(
+      loads,
+      'Environment=DJANGO_PACKAGE=shop',
+      'LoadCredential=secret-key:shop-secret-key',
+    ),
+  ).toContain('is not used, because the secret shop-secret-key sets it');
+});

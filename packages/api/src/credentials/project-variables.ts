@@ -6,6 +6,7 @@ import {
   maxProjectVariables,
   mergeVariables,
   NotFoundError,
+  pointsToLocalMachine,
   templateVariables,
   variableNamesIn,
   variableNeedsQuotes,
@@ -108,18 +109,22 @@ async function changeVariables(
   const project = projectInPath(exchange);
   const secret = variablesSecretOf(project);
   const use = storedVariableUse((await units.cluster()).snapshot(), project);
-  const changes = new Map(variables.map(({ name, value }) => [name, value]));
-  const isSetByUnits = (name: string) => templateVariables.includes(name) || use.defaults.has(name);
-  const skipped = isImport ? [...changes.keys()].filter(isSetByUnits).sort() : [];
-  for (const name of skipped) changes.delete(name);
-  assertReadable(use, changes);
-
   const stored = await units.credentials.read(secret);
   if (stored === null && variables.every(({ value }) => value === null))
     throw new NotFoundError(`project ${project} has no variables`);
   const old = stored?.value ?? Buffer.alloc(0);
+  const before = variableNamesIn(old);
+  const changes = new Map(variables.map(({ name, value }) => [name, value]));
+  const fitsOnlyLaptop = (name: string): boolean =>
+    templateVariables.includes(name) ||
+    use.defaults.has(name) ||
+    (before.includes(name) && pointsToLocalMachine(changes.get(name) ?? ''));
+  const skipped = isImport ? [...changes.keys()].filter(fitsOnlyLaptop).sort() : [];
+  for (const name of skipped) changes.delete(name);
+  assertReadable(use, changes);
+
   const { content, differing } = mergeVariables(old, changes);
-  const [before, after] = [variableNamesIn(old), variableNamesIn(content)];
+  const after = variableNamesIn(content);
   if (after.length > maxProjectVariables)
     throw new InvalidInputError(`a project can have ${maxProjectVariables} variables`);
   const warnings = await variableWarnings(
@@ -127,6 +132,8 @@ async function changeVariables(
     use,
     after.filter((name) => changes.has(name)),
   );
+  if (stored?.credential.isOnTrial && use.readers.length > 0 && differing.length > 0)
+    warnings.push('the last change is still being rolled out, so a rollback takes back both');
 
   const write = {
     name: secret,

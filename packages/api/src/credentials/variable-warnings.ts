@@ -32,6 +32,8 @@ export interface VariableUse {
   readonly laterSecrets: ReadonlySet<string>;
   /** The variable in each secret of `GenerateSecret=`, which a first plan has not stored yet. */
   readonly generated: ReadonlyMap<string, string>;
+  /** The secret from which the template for Django takes `SECRET_KEY`. */
+  readonly djangoKey: string | undefined;
   readonly hasAutoPort: boolean;
   readonly hasContainer: boolean;
 }
@@ -83,6 +85,9 @@ function variableUseOf(project: string, units: readonly UnitText[]): VariableUse
       readers.flatMap(({ loaded }) => loaded.slice(loaded.lastIndexOf(secret) + 1)),
     ),
     generated: new Map(generated.map(([, name = '', variable = '']) => [name, variable])),
+    djangoKey: readers
+      .filter(() => defaults.includes('DJANGO_PACKAGE'))
+      .flatMap(({ text }) => /^LoadCredential=secret-key:(\S+)/m.exec(text)?.[1] ?? [])[0],
     hasAutoPort: readers.some(({ facts }) => facts.hasAutoPort),
     hasContainer: readers.some(({ isContainer }) => isContainer),
   };
@@ -123,7 +128,7 @@ export async function variableWarnings(
 /** Maps each variable that the units get from a stronger source to that source. */
 async function overridingSources(
   registry: UnitRegistry,
-  { project, laterSecrets, generated, hasAutoPort }: VariableUse,
+  { project, laterSecrets, generated, djangoKey, hasAutoPort }: VariableUse,
 ): Promise<Map<string, string>> {
   const sources = new Map<string, string>();
   // A deployer must learn nothing about the secrets of others.
@@ -133,6 +138,9 @@ async function overridingSources(
       stored === null ? [generated.get(secret) ?? []].flat() : variableNamesIn(stored.value);
     for (const name of names) sources.set(name, `the secret ${secret}`);
   }
+  if (djangoKey !== undefined)
+    for (const name of ['SECRET_KEY', 'DJANGO_SECRET_KEY'])
+      sources.set(name, `the secret ${djangoKey}`);
   if (hasAutoPort) sources.set('PORT', 'Ports=auto');
   return sources;
 }

@@ -1,6 +1,11 @@
 import { isUtf8 } from 'node:buffer';
 import type { Command } from 'commander';
-import { escapeControls, projectNamePattern, variableProblem } from '@muster/core';
+import {
+  pointsToLocalMachine,
+  escapeControls,
+  projectNamePattern,
+  variableProblem,
+} from '@muster/core';
 import type { VariablesPatch, VariablesWrittenBody } from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
@@ -31,8 +36,6 @@ const columns: Columns<{ readonly name: string }> = {
   wide: fields,
   nameOf: ({ name }) => name,
 };
-
-const localAddress = /(?:^|\/\/|@)(?:localhost|127\.0\.0\.1|\[::1\])(?:[:/]|$)/;
 
 export function defineEnvVerb(env: Command, context: CommandContext): void {
   env.description('manage the environment variables of a project');
@@ -172,7 +175,7 @@ function describeChange(
     .map(({ name }) => name);
   const local = variables
     .filter(
-      ({ name, value }) => isImport && !skipped.includes(name) && localAddress.test(value ?? ''),
+      ({ name, value }) => isImport && !skipped.includes(name) && pointsToLocalMachine(value ?? ''),
     )
     .map(({ name }) => name);
   const line = (label: string, names: readonly string[], ...notes: string[]): string[] =>
@@ -187,7 +190,7 @@ function describeChange(
     ...line(
       'Left out',
       skipped,
-      `The unit files decide these. To override one: musterctl env set ${project} NAME`,
+      `These keep their values for production. To override one: musterctl env set ${project} NAME`,
     ),
     ...line(
       'Pointing to the local machine',

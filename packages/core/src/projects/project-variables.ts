@@ -57,6 +57,10 @@ export function variableNamesIn(content: Uint8Array): string[] {
   return [...new Set(names)].sort();
 }
 
+export function pointsToLocalMachine(value: string): boolean {
+  return /(?:^|\/\/|@)(?:localhost|127\.0\.0\.1|\[::1\])(?:[:/]|$)/.test(value);
+}
+
 export function variableNeedsQuotes(value: string): boolean {
   return !/^[\w/][\w.,:/@%+=?&-]*$/.test(value);
 }
