@@ -1,3 +1,4 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { isPlainDataPath } from '../options/disk-max.ts';
 import { InvalidInputError } from '../runtime/errors.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
@@ -26,6 +27,11 @@ export function backupUnitsOf(unit: string): { readonly job: string; readonly ti
 
 export function backupSecretOf(project: string): string {
   return `${project}-backup.env`;
+}
+
+/** Whether the unit's project has the secret without which its backups are skipped. */
+export function hasBackupStorage({ units, credentials }: ClusterSnapshot, unit: string): boolean {
+  return credentials.has(backupSecretOf(units.get(unit)?.project?.name ?? ''));
 }
 
 /** Returns the units with `Backup=`, without templates, sorted by name. */

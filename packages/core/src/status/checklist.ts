@@ -1,4 +1,4 @@
-import { backupSecretOf } from '../data/backup-job.ts';
+import { hasBackupStorage } from '../data/backup-job.ts';
 import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { letsEncryptStaging } from '../options/routing.ts';
@@ -72,13 +72,11 @@ function missingUpdates(snapshot: ClusterSnapshot): MissingItem | null {
 
 function missingDataBackups(snapshot: ClusterSnapshot): MissingItem | null {
   const factsOf = (unit: string) => currentFactsOf(snapshot, unit);
-  const hasStorage = (unit: string): boolean =>
-    snapshot.credentials.has(backupSecretOf(snapshot.units.get(unit)?.project?.name ?? ''));
   const sticky = [...snapshot.pins.keys()].filter((unit) => factsOf(unit).isSticky).sort();
   const withOption = sticky.filter((unit) => factsOf(unit).backup !== null);
   const covered = new Set(withOption.flatMap((unit) => unitsTiedTo(snapshot, unit)));
   const withoutOption = sticky.filter((unit) => !covered.has(unit));
-  const withoutStorage = withOption.filter((unit) => !hasStorage(unit));
+  const withoutStorage = withOption.filter((unit) => !hasBackupStorage(snapshot, unit));
   if (withoutOption.length + withoutStorage.length === 0) return null;
   return {
     title: `a backup of ${shortList([...withoutOption, ...withoutStorage])}`,

@@ -1,4 +1,4 @@
-import { unitsWithBackup } from '../data/backup-job.ts';
+import { hasBackupStorage, unitsWithBackup } from '../data/backup-job.ts';
 import { unitsTiedTo } from '../data/directories.ts';
 import type { PendingUnit, PendingUnitCode } from '../interfaces/explainer.ts';
 import type { Machine } from '../model/machine.ts';
@@ -134,6 +134,10 @@ function absence(
     (unit) => snapshot.pins.get(unit)?.machine === id,
   );
   const covered = new Set(backedUp.flatMap((unit) => unitsTiedTo(snapshot, unit)));
+  const unsaved = waiting
+    .filter(({ code }) => code === 'data-absent')
+    .map(({ unit }) => unit)
+    .filter((unit) => !covered.has(unit) || !hasBackupStorage(snapshot, unit));
   const remedies = backedUp.map(
     (unit) => `If it is lost for good, restore the backup: musterctl data restore ${unit}`,
   );
@@ -148,7 +152,16 @@ function absence(
     subject: id,
     why: lines.filter(Boolean).join('\n') || 'no unit waits for it',
     ...(remedies.length > 0 && { remedy: remedies.join('\n') }),
-    recovery: backedUp.map((unit) => `musterctl data restore ${unit}`),
+    recovery: [
+      ...backedUp
+        .filter((unit) => hasBackupStorage(snapshot, unit))
+        .map((unit) => `musterctl data restore ${unit}`),
+      ...(unsaved.length === 0
+        ? []
+        : [
+            `# There is no backup of ${shortList(unsaved)}, so forgetting the machine loses those data.`,
+          ]),
+    ],
     units: waiting.map(({ unit }) => unit),
     machines: [id],
   };
