@@ -79,6 +79,8 @@ start() {
   # The firewall covers only the unit's own port.
   [[ $PGPORT == "${PORT-$PGPORT}" ]] || fail "DATABASE_URL must have the port $PORT, not $PGPORT"
   [[ -e $DATA ]] || create_database
+  # The example shop of muster 0.4.0 has created its data without this line.
+  grep -q '^local' "$DATA/pg_hba.conf" || echo 'local all postgres trust' >>"$DATA/pg_hba.conf"
   # systemd has ended the last server. After a power cut its pid may belong to another process.
   rm -f "$DATA/postmaster.pid" "$DATA"/.s.PGSQL.*
   echo "ALTER ROLE \"$PGUSER\" PASSWORD \$password\$$PGPASSWORD\$password\$" | run_without_server "$DATA"
