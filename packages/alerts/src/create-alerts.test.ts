@@ -271,3 +271,13 @@ test('settings that would have no effect are refused', async () => {
   c.made.setMachine(2, { recordVersion: 10 });
   await expect(c.client.setNotify({ webhook: hook.url })).rejects.toThrow('too old');
 });
+
+test('a webhook that fails its test does not replace the stored one', async () => {
+  await c.client.setNotify({ webhook: `${hook.url}/good`, testFirst: true });
+  hook.answer.status = 404;
+  await expect(c.client.setNotify({ webhook: `${hook.url}/bad`, testFirst: true })).rejects.toThrow(
+    '404',
+  );
+  await c.client.testNotify();
+  expect(hook.got.map(({ url }) => url?.split('/').at(-1))).toEqual(['good', 'bad', 'good']);
+});

@@ -60,15 +60,17 @@ export function createAlerts(options: AlertsOptions): AlertsComponent {
   return {
     watchMajority: (server, signal) =>
       new MajorityAlerts({ ...server, ...sending, survey: recentSurvey, clock, log }).run(signal),
-    test: async (signal) => {
-      const { hasWebhook, unit, hasHeartbeat } = (await units.notify.read())?.settings ?? {};
+    test: async (signal, unstored) => {
+      const tested = unstored ?? (await units.notify.read());
+      const testSender = createAlertSender({ ...sending, registry: { read: async () => tested } });
+      const { hasWebhook, unit, hasHeartbeat } = tested?.settings ?? {};
       const { open } = (await units.cluster()).snapshot().notified ?? emptyAlertState;
       const calls: Awaited<ReturnType<TestWebhookSender>>[number][] = [];
       if (hasWebhook || unit) {
-        const failure = await sender.send({ ...emptyAlertState, open }, signal);
+        const failure = await testSender.send({ ...emptyAlertState, open }, signal);
         calls.push({ target: hasWebhook ? 'webhook' : 'unit', failure });
       }
-      if (hasHeartbeat) calls.push({ target: 'heartbeat', failure: await sender.beat(signal) });
+      if (hasHeartbeat) calls.push({ target: 'heartbeat', failure: await testSender.beat(signal) });
       return calls;
     },
     whileLeading: async ({ view, leadership, placesAll }, signal) => {

@@ -187,8 +187,10 @@ function clientOver(
     removeBackupStorage: () => json<BackupStorageBody>('DELETE', '/v1/backup-storage'),
     requestClusterBackup: () => json<BackupStorageBody>('POST', '/v1/backup-storage/run'),
     notify: () => get<AlertSettingsBody>('/v1/notify'),
-    setNotify: (request: AlertSettingsPatch) =>
-      json<AlertSettingsBody>('PATCH', '/v1/notify', request),
+    setNotify: (body: AlertSettingsPatch) => {
+      const silenceMs = timeoutMs + (body.testFirst ? notifyTestMs : 0);
+      return request<AlertSettingsBody>({ method: 'PATCH', path: '/v1/notify', body, silenceMs });
+    },
     removeNotify: () => json<AlertSettingsBody>('DELETE', '/v1/notify'),
     testNotify: () => {
       const call = { method: 'POST', path: '/v1/notify/test', silenceMs: timeoutMs + notifyTestMs };

@@ -85,7 +85,10 @@ export interface LocalEtcdStatusApi {
 }
 
 /** Sends a test message to each target. Returns an empty list if notifications are off. */
-export type TestWebhookSender = (signal: AbortSignal) => Promise<AlertTestResultBody['calls']>;
+export type TestWebhookSender = (
+  signal: AbortSignal,
+  unstored?: Awaited<ReturnType<UnitRegistry['notify']['read']>>,
+) => Promise<AlertTestResultBody['calls']>;
 
 /** The metrics of this musterd, for Prometheus. */
 export interface PrometheusExporter {

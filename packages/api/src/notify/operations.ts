@@ -39,6 +39,12 @@ export const notifyOperations: OperationsByPath = {
         assertFeatureSupported(snapshot, request.format === 'chat' ? 'chat' : 'notify');
         const known = { units: snapshot.units, origin };
         const { settings, urls } = decideNotifySettings(request, stored, known);
+        if (request.testFirst === true) {
+          const calls = (await context.testNotify?.(exchange.signal, { settings, urls })) ?? [];
+          const failures = calls.flatMap(({ failure }) => failure ?? []);
+          if (failures.length > 0)
+            throw new ConflictError(`${failures.join('; ')}, so the settings stay as they were`);
+        }
         return renderAfterWrite(context, await units.notify.write(settings, urls));
       },
     },

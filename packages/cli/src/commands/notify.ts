@@ -19,6 +19,7 @@ import { formatLocalDateTime } from '../output/time-text.ts';
 interface SetOptions extends Pick<AlertSettingsPatch, 'webhook' | 'unit' | 'format'> {
   readonly heartbeat?: string | false;
   readonly after?: number;
+  readonly test?: true;
 }
 
 export function defineNotifyVerb(notify: Command, context: CommandContext): void {
@@ -35,6 +36,7 @@ export function defineNotifyVerb(notify: Command, context: CommandContext): void
     .option('--no-heartbeat', 'remove the heartbeat')
     .addOption(new Option('--format <format>', 'of the messages').choices(notifyFormats))
     .option('--after <time>', 'how long a problem must last (initially: 1min)', parseAfter)
+    .option('--test', 'send a test message first, and change nothing if that fails')
     .addOption(textFormatOption())
     .action(async (options: SetOptions) =>
       show(await connect().setNotify(await requestOf(options))),
@@ -77,6 +79,7 @@ async function requestOf(options: SetOptions): Promise<AlertSettingsPatch> {
     }),
     ...(format !== undefined && { format }),
     ...(after !== undefined && { afterMs: after }),
+    ...(options.test && { testFirst: true }),
   };
 }
 

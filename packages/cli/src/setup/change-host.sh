@@ -219,7 +219,7 @@ set_certificates() {
 }
 
 turn_off_unattended_upgrades() {
-  install -m 0644 /dev/stdin /etc/apt/apt.conf.d/99muster <<'END'
+  install -m 0644 /dev/stdin /etc/apt/apt.conf.d/99muster-setup <<'END'
 // muster installs the updates of this machine. Remove this file to use unattended-upgrades again.
 APT::Periodic::Unattended-Upgrade "0";
 END

@@ -14,8 +14,7 @@ async function setUp(wanted: WantedSettings, { responses = {}, failing }: Given 
   const calls: string[] = [];
   const hostPlan = (id: string, step: 'join' | null) => {
     const read: Host['read'] = async (_, { args = [] } = {}) => {
-      if (args.includes('off')) calls.push(`${id} musterctl ${args.join(' ')}`);
-      return JSON.stringify(responses[args.join(' ')] ?? { machines: [], settings: null });
+      return JSON.stringify(responses[args.join(' ')] ?? { machines: [] });
     };
     const change: Host['change'] = async (name, { args = [] } = {}) => {
       calls.push([id, name, ...args].join(' '));
@@ -62,10 +61,10 @@ test('a host that joins a cluster with updates does not install its own', async 
   expect(calls).toEqual(['b turn-off-unattended-upgrades']);
 });
 
-test('a first webhook that fails its test is removed, and the other settings are made', async () => {
-  const { calls, failures } = await setUp({ webhook, updateWindow }, { failing: 'test' });
+test('a webhook that fails its test does not prevent the other settings', async () => {
+  const { calls, failures } = await setUp({ webhook, updateWindow }, { failing: '--test' });
   expect(failures).toEqual(['alerts: refused']);
-  expect(calls.join()).toMatch(/notify off.*updates set/);
+  expect(calls.join()).toMatch(/notify set.*updates set/);
   expect(calls.join()).not.toContain('SECRET');
 });
 

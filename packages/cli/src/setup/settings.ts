@@ -1,7 +1,6 @@
 import { messageOf } from '@muster/core';
 import { acmeRootCredential } from '@muster/core/routes';
-import type { AlertSettingsBody, OsUpdatesBody, UnitBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
+import type { OsUpdatesBody, UnitBody } from '@muster/protocol';
 import { askServer } from './host-steps.ts';
 import type { Network } from './network.ts';
 import { refuse } from './plan.ts';
@@ -78,24 +77,19 @@ function certificatesChange(
 }
 
 function webhookChange(server: Host, { url, format }: Wanted<'webhook'>): SettingChange {
-  const args = ['notify', 'set', '--webhook', '-', ...(format ? ['--format', format] : [])];
+  const args = [
+    'notify',
+    'set',
+    '--test',
+    '--webhook',
+    '-',
+    ...(format ? ['--format', format] : []),
+  ];
   return {
     name: 'alerts',
     text: `to the webhook at ${new URL(url).host}, with a test message`,
     apply: async (onLine) => {
-      const { settings } = await askServer<AlertSettingsBody>(server, 'notify', 'show');
       await server.change('musterctl', { args, input: url });
-      try {
-        await server.change('musterctl', { args: ['notify', 'test'] });
-      } catch (error) {
-        if (settings !== null)
-          throw new CommandFailedError(
-            `${messageOf(error)}. The new URL is stored, so correct that now`,
-          );
-        // Otherwise the checklist would count a webhook that has never worked.
-        await askServer(server, 'notify', 'off');
-        throw error;
-      }
       onLine('The webhook has accepted the test message.');
     },
   };
@@ -111,14 +105,13 @@ async function updatesChanges(
   );
   if (window === undefined && unattended.length === 0) return [];
   const now = first.step === 'init' ? null : await askServer<OsUpdatesBody>(first.host, 'updates');
-  const isChosen = now?.packageRollouts?.some(
-    ({ group, install }) => group === 'default' && install !== null,
-  );
-  if (window === undefined && !isChosen) return [];
-  const settings =
-    window === undefined
-      ? []
-      : [`window=${window}`, ...(isChosen ? [] : ['install=all', 'soak=12h'])];
+  const chosen = now?.packageRollouts?.find(({ group }) => group === 'default');
+  if (window === undefined && !chosen?.install) return [];
+  const settings = [
+    ...(window === undefined ? [] : [`window=${window}`]),
+    ...(chosen?.install ? [] : ['install=all']),
+    ...(chosen === undefined ? ['soak=12h'] : []),
+  ];
   const managed = unattended.filter(
     ({ id }) => !now?.machines.some(({ machine, group }) => machine === id && group !== 'default'),
   );

@@ -42,7 +42,7 @@ import { disableServices, stopMusterd } from './services.ts';
 
 const forcedDrainMs = 60_000;
 /** `musterctl setup --updates` turns unattended-upgrades off with this file. */
-const aptSettingsPath = '/etc/apt/apt.conf.d/99muster';
+const aptSettingsPath = '/etc/apt/apt.conf.d/99muster-setup';
 
 /** Removes this machine from its cluster. A later run resumes from `Membership.leaving`. */
 export async function leave(setup: Setup, request: LeaveRequest): Promise<void> {

@@ -19,6 +19,9 @@ export const alertSettingsPatch = strictObject(
     heartbeat: Type.Optional(nullableString('A URL. null removes it.')),
     format: Type.Optional(enumOf(notifyFormats)),
     afterMs: Type.Optional(uint({ maximum: maxNotifyAfterMs })),
+    testFirst: Type.Optional(
+      Type.Boolean({ description: 'Sends a test message, and stores nothing if that fails.' }),
+    ),
   },
   { description: 'Omitted fields stay unchanged.' },
 );
