@@ -54,6 +54,7 @@ export async function prepareComposeDeployment(
   assertValid(reading.directory);
   if (isNameGuessed) await confirmName(context, project, options);
   const built = await buildImages(context, project, reading.directory.translation.builds);
+  await images.inheritPins(reading.selected);
   const imageVolumes = await inspectImages(images, reading, built.volumes, options);
   if (imageVolumes.size > 0) reading = read({ deployed, imageVolumes });
   assertValid(reading.directory);

@@ -5,10 +5,12 @@ import {
   imagePinsOf,
   imageReferencesOf,
   serializeUnitFile,
+  templateOf,
+  unitFactsOf,
   withImagePins,
 } from '@muster/core';
 import type { ImageDescription, ImagePin, UnitFile } from '@muster/core';
-import type { DirectoryUnit } from '@muster/project-files';
+import type { DirectoryUnit, SelectedDeployment } from '@muster/project-files';
 import { CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 
@@ -28,6 +30,8 @@ export class UnitImages {
   readonly #context: Context;
   readonly #options: PullOptions;
   readonly #pins = new Map<string, readonly ImagePin[]>();
+  /** The images, as `TAG@DIGEST`, that replace another one in a deployed unit. */
+  readonly #movedImages = new Set<string>();
 
   constructor(context: Context, options: PullOptions) {
     this.#context = context;
@@ -41,6 +45,34 @@ export class UnitImages {
       this.deployed.set(name, file);
       this.#pins.set(name, imagePinsOf(file));
     });
+  }
+
+  /**
+   * Gives new and renamed units the project's pins. On a machine, a pinned tag may still name an
+   * older image, which must not get the data of the newer one.
+   */
+  async inheritPins({
+    project,
+    units,
+  }: Pick<SelectedDeployment, 'project' | 'units'>): Promise<void> {
+    const added = units.filter(
+      (unit) =>
+        unit.text !== null &&
+        imageReferencesOf(unit).some((tag) => !this.#hasDeployed(unit.name, tag)),
+    );
+    if (added.length === 0 || project === null) return;
+    const others = (await this.#context.connect().units()).filter(
+      (unit) =>
+        unit.project === project && !this.deployed.has(unit.name) && templateOf(unit.name) === null,
+    );
+    await this.readDeployed(others.map(({ name }) => name));
+    const all = [...this.#pins.keys()].sort().flatMap((name) => this.#pins.get(name) ?? []);
+    for (const { name } of added) {
+      const inherited = all
+        .filter(({ tag }) => !this.#hasDeployed(name, tag))
+        .map((pin) => ({ ...pin, restarts: true }));
+      this.#pins.set(name, [...(this.#pins.get(name) ?? []), ...inherited]);
+    }
   }
 
   /**
@@ -76,7 +108,16 @@ export class UnitImages {
   pinned(unit: DirectoryUnit): DirectoryUnit {
     const pins = this.#pins.get(unit.name) ?? [];
     if (unit.text === null || pins.length === 0 || imagePinsOf(unit).length > 0) return unit;
-    const options = withImagePins(unit.options, pins);
+    // A job that has ended reports no image, so it follows the services with the same tag.
+    const { isOneshot } = unitFactsOf(unit.name, unit.text);
+    const options = withImagePins(
+      unit.options,
+      pins.map((pin) =>
+        isOneshot && this.#movedImages.has(`${pin.tag}@${pin.digest}`)
+          ? { ...pin, restarts: true }
+          : pin,
+      ),
+    );
     return { ...unit, options, text: serializeUnitFile({ options }) };
   }
 
@@ -86,19 +127,24 @@ export class UnitImages {
     const before = imagePinsOf(deployed).find((pin) => pin.tag === tag);
     if (before?.digest === digest) return [before];
     const isRunning = before === undefined && !isNew && imageReferencesOf(deployed).includes(tag);
+    if (!isRunning && this.#hasDeployed(unit, tag)) this.#movedImages.add(`${tag}@${digest}`);
     return [{ tag, digest, restarts: !isRunning }];
+  }
+
+  #hasDeployed(unit: string, tag: string): boolean {
+    const options = withImagePins(this.deployed.get(unit)?.options ?? [], []);
+    return imageReferencesOf({ options }).includes(tag);
   }
 
   #reportFailure(unit: string, error: ApiError, wasPull: boolean): void {
     const { pull = false, force = false } = this.#options;
-    // An older cluster, or a reader's login, must still be able to plan what it could before.
+    // An older cluster, or a reader's login, cannot inspect images, which deserves no warning.
     const isUnsupported = isTooOld(error) || ['older-version', 'not-placed'].includes(error.code);
     const why = error.code === 'no-such-path' ? 'this musterd is too old' : error.message;
     const message = escapeControls(
       `the image of ${unit} was not ${wasPull ? 'updated' : 'inspected'}: ${why}`,
     );
-    if (wasPull && !force && (pull || !isUnsupported))
-      throw new CommandFailedError(`${message}; --force goes on without that`);
+    if (pull && !force) throw new CommandFailedError(`${message}; --force goes on without that`);
     if (wasPull || !isUnsupported) this.#context.terminal.printError(`warning: ${message}`);
   }
 }
@@ -106,12 +152,13 @@ export class UnitImages {
 /** Gives Quadlet units the pins of their deployed versions, or with `--pull` new ones. */
 export async function pinQuadletImages(
   context: Context,
-  units: readonly DirectoryUnit[],
+  { project, units }: SelectedDeployment,
   options: PullOptions,
 ): Promise<DirectoryUnit[]> {
   const own = units.filter((unit) => unit.text !== null && imageReferencesOf(unit).length > 0);
   const images = new UnitImages(context, options);
   await images.readDeployed(own.map(({ name }) => name));
+  await images.inheritPins({ project, units });
   if (options.pull) for (const unit of own) await images.describe(unit, { pull: true });
   return units.map((unit) => images.pinned(unit));
 }

@@ -74,7 +74,7 @@ export async function readDeployment(
     return {
       ...selected,
       ...source,
-      units: await pinQuadletImages(context, selected.units, options),
+      units: await pinQuadletImages(context, selected, options),
     };
   }
   // Other projects start faster without the YAML library.

@@ -153,6 +153,26 @@ describe('[nightly]', () => {
     expect(await sh('podman port systemd-many-web_2')).toContain('127.0.0.1:');
   });
 
+  test('a job follows its service to a new image, and a renamed service keeps the pin', async () => {
+    const web = { ...common, image: app.image, 'x-muster': { Sticky: 'no', MinReadySec: 0 } };
+    const job = {
+      ...web,
+      command: "sh -c 'cat /index.html >>/out/runs'",
+      volumes: ['/tmp/out:/out'],
+      'x-muster': { Sticky: 'no', Once: 'yes' },
+    };
+    await pushApp('old');
+    await sh(`podman pull -q ${app.image}`);
+    await apply('jobs', { job, web });
+    await pushApp('new');
+    await sh(`podman tag ${app.image} old && podman pull -q ${app.image}`);
+    await apply('jobs', { job, web }, '--pull');
+    expect(await sh('cat /tmp/out/runs')).toBe('old\nnew');
+    await sh(`podman tag old ${app.image}`);
+    await apply('jobs', { site: web }, '--prune');
+    expect(await inside('jobs-site', 'cat /index.html')).toBe('new');
+  });
+
   test('a private registry takes its login from a secret, also for a Quadlet file', async () => {
     const auths = { [registry]: { auth: btoa('ci:sword') } };
     await pushApp('three');

@@ -257,7 +257,9 @@ test.each([
   ['./rules:/etc/rules', 'rules/a/b.yml', true],
   ['./rules:/etc/rules:rw', 'rules/a.yml', false],
   ['./data:/etc/app', 'data/a.conf', false],
-  ['./config:/config', 'config/a/app.db', false],
+  ['./config:/etc/a', 'config/a/app.db', false],
+  ['./config:/etc/a', 'config/secrets.yaml', false],
+  ['./config:/config', 'config/a.yaml', false],
   ['./photos:/srv', 'photos/a.jpg', false],
 ])('%s with %s is shipped: %s', (mount, file, isShipped) => {
   const found = read(web(`volumes: [${mount}]`), { [file]: 'a' });

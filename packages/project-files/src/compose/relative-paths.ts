@@ -68,6 +68,8 @@ function assertEmptyFolder(project: ComposeProject, { item, source }: Mount): vo
 function isConfiguration(project: ComposeProject, { source, target, flags }: Mount): boolean {
   const path = project.resolve(source);
   const names = [source, target].map((each) => each.replace(/.*\//, ''));
+  // Many images keep all their state in /config.
+  if (target === '/config') return false;
   if (flags.includes('rw') || names.some((name) => dataName.test(name))) return false;
   const entries = tryOrNull(() => project.tree.list(path));
   if (entries === null) return sourceFile.test(source) && project.exists(path);
@@ -85,7 +87,7 @@ function mayContainData({ tree }: ComposeProject, top: string): boolean {
     count += entries?.length ?? Infinity;
     if (entries === null || count > maxConfigurationEntries) return true;
     for (const { name, type } of entries) {
-      if (dataName.test(name) || name === '.env') return true;
+      if (dataName.test(name) || /^(?:\.env$|secrets?\b)/.test(name)) return true;
       if (type === 'directory') folders.push(join(folder, name));
     }
   }

@@ -113,7 +113,7 @@ reload_after_flush() {
   [[ $rules != *"$published_rule"* ]] || return 0
   echo "podman's firewall rules were removed, so its networks are reloaded"
   # A reload interrupts all containers, so one that has failed for only some is not repeated.
-  podman network reload --all 2>&1 >/dev/null || nft "list chain $isolation_chain" >/dev/null
+  { podman network reload --all >/dev/null; } 2>&1 || nft "list chain $isolation_chain" >/dev/null
   rm "$state/has-rule"
 }
 
