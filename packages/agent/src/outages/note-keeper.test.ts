@@ -96,3 +96,9 @@ test('runs are published during the hold, and credentials while they are newer',
   );
   expect((await see(null, restored)).published).toEqual(notesOf({ credentials }));
 });
+
+test("a trial's data are not noted, so a later restore on this machine does not prefer them", async () => {
+  const see = start(null);
+  const restore = { id: 'r', at: 1, isTrial: true } as const;
+  expect((await see(['m1', 1001], { ...restored, restore })).saved).toBeNull();
+});

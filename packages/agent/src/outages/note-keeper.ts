@@ -70,11 +70,18 @@ export class MachineNoteKeeper {
 
   async #pass(): Promise<void> {
     const { registry, save, publish } = this.#options;
-    const { assignments, isOnHold, keepsUnits, acceptedAt = 0 } = registry.agent.snapshot();
+    const {
+      assignments,
+      isOnHold,
+      keepsUnits,
+      restore,
+      acceptedAt = 0,
+    } = registry.agent.snapshot();
     const restoredAt = keepsUnits === true ? acceptedAt : 0;
     const { records } = registry.pins.snapshot();
     // The notes stay as they are during the hold, because another backup may still be restored.
-    if (isOnHold !== true) {
+    // A trial adds none, because a later restore would take its data for newer than the backup.
+    if (isOnHold !== true && restore?.isTrial !== true) {
       const pins = this.#nextPins(records, restoredAt);
       this.#notes = { ...noNotes, homes: pins, runs: this.#nextRuns(assignments) };
       this.#seen = records;

@@ -50,7 +50,7 @@ test('one command on the old laptop brings both back on another host', async () 
   );
 });
 
-test('[nightly] a used storage, a wrong password and a cluster that works are refused, and no backup stays on the host', async () => {
+test('a used storage, a wrong password and a cluster that works are refused, and no backup stays on the host', async () => {
   await lab.boot(1);
   await lab.sh(1, 'musterctl leave --force --yes && rm -r /var/lib/notes && systemctl start ssh');
   await expect(
@@ -69,7 +69,7 @@ test('[nightly] a used storage, a wrong password and a cluster that works are re
   expect(await lab.sh(1, 'find /var/lib/muster -name "setup-*"')).toBe('');
 });
 
-test('[nightly] a trial that is interrupted and repeated serves the named project, and leaves production alone', async () => {
+test('a trial that is interrupted and repeated serves the named project, and leaves production alone', async () => {
   const { address } = await lab.machine(2);
   await lab.sh(
     1,
