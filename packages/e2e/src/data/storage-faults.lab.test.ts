@@ -53,10 +53,8 @@ beforeAll(async () => {
     await ctl(`credential set ${project}-backup.env ${project}.env`);
     await ctl(`apply --yes --project ${project} ${project}`);
   }
-  await lab.sh(
-    1,
-    'cd /var/lib/wiki; echo kept >note; head -c 1M /dev/urandom >photo; truncate -s 40M sparse',
-  );
+  const fill = 'echo kept >note; head -c 1M /dev/urandom >photo; truncate -s 40M sparse';
+  await ctl(`run wiki -- sh -ec 'cd /var/lib/wiki; ${fill}'`);
 });
 afterAll(async () => {
   await storage.close();
