@@ -106,11 +106,12 @@ async function showSnapshot(
     .findLast(({ series, at }) => series !== chosen.series && at < chosen.at);
   if (id === undefined && earlier !== undefined)
     say(`The last one before a move, restore or empty start is ${describe(earlier)}.`);
-  const later = all.findLast((each) => each.at > chosen.at && isOwnSnapshot(each, own));
-  if (id === undefined && later !== undefined)
-    say(
-      `warning: the newer ${describe(later)}, ${later.isPartial ? 'has lost data' : 'follows an empty start'}`,
-    );
+  const later = all.findLast(({ at, cluster }) => at > chosen.at && cluster === own.cluster);
+  if (id === undefined && later !== undefined) {
+    const flaw = later.isPartial ? 'has lost data' : 'follows an empty start';
+    const why = isOwnSnapshot(later, own) ? flaw : 'comes from another copy of this cluster';
+    say(`warning: the newer ${describe(later)}, ${why}`);
+  }
   if (chosen.method === 'live')
     say('warning: its files were copied while they could change, and may be inconsistent');
   const { directories, missing } = matchSnapshot(chosen, plan, { unit, source, isPartial });

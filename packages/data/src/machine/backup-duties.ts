@@ -44,7 +44,9 @@ export function dueBackupDuty(
   if (history?.run?.result === 'running') return null;
   const { attempts = 0, attemptedAt = 0, stops = 0, verifiedWeek = 0 } = record ?? {};
   const pauseMs = Math.min(firstRetryMs * 2 ** (attempts - 1), maxRetryMs);
-  if (attempts > 0 && stops < maxStops && now >= attemptedAt + pauseMs) return 'retry';
+  // A job that has ended without an error was probably stopped to end its downtime.
+  const mayRetry = stops === 0 || (stops < maxStops && record?.error !== null);
+  if (attempts > 0 && mayRetry && now >= attemptedAt + pauseMs) return 'retry';
   if (record?.wasBackedUp || history?.lastSuccess !== undefined) {
     // The backups have the first two days of each week to read its part of the data.
     return now >= ((verifiedWeek + 1) * 7 + 2) * dayMs ? 'verify' : null;

@@ -336,7 +336,8 @@ main() {
     fail "$UNIT waits for musterctl data restore, so its data are incomplete"
   begin_work error
   count attempts
-  if [[ -e $REPAIR_REQUEST ]]; then
+  # An older request is that of a musterctl which was interrupted.
+  if is_newer_than 300 "$REPAIR_REQUEST"; then
     REPAIR=$(<"$REPAIR_REQUEST")
     rm "$REPAIR_REQUEST"
   fi

@@ -38,7 +38,8 @@ verify_repository() {
     *) options=(--read-data) ;;
   esac
   echo 'Verifying the repository'
-  check_repository "${options[@]}" || record damaged
+  # The errors of the first check may come from an outage that has ended.
+  check_repository "${options[@]}" || check_repository "${options[@]}" || record damaged
   assert_undamaged
   record verified-week "$week"
 }

@@ -5,12 +5,17 @@
 # restic may make no progress for this many seconds, unless units are stopped.
 readonly PATIENCE=300
 
+is_newer_than() {
+  local seconds=$1 file=$2
+  [[ -e $file ]] && ((EPOCHSECONDS - $(stat -c %Y "$file") < seconds))
+}
+
 # Prints a text that changes as long as restic gets on.
 progress_of() {
   local pid=$1 read written
   sed -nE 's/ ETA .*//; s/^\[[0-9:]+\]//p' "$WORK/output" | tail -n 1
   # That line stands still during a slow upload, so traffic counts too, except for that of retries.
-  if [[ $(tail -n 1 "$WORK/errors") != *retrying* ]]; then
+  if [[ $(tail -n 1 "$WORK/errors") != *retrying* ]] || ! is_newer_than 90 "$WORK/errors"; then
     { read -r _ read && read -r _ written; } <"/proc/$pid/io" || return 0
     echo $(((read + written) / 262144))
   fi

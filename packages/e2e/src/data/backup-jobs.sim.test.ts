@@ -200,10 +200,11 @@ describe('a unit with BackupStop=yes', () => {
   });
 
   test('is retried after growing pauses, and stopped only once more', () => {
-    expect(dutyAfter(6, { attempts: 1, stops: 1 })).toBe('retry');
+    expect(dutyAfter(6, { attempts: 1, stops: 1, error: 'refused' })).toBe('retry');
+    expect(dutyAfter(6, { attempts: 1, stops: 1 })).toBeNull();
     expect(dutyAfter(6, { attempts: 2 })).toBeNull();
     expect(dutyAfter(121, { attempts: 50 })).toBe('retry');
-    expect(dutyAfter(day, { attempts: 2, stops: 2 })).toBeNull();
+    expect(dutyAfter(day, { attempts: 2, stops: 2, error: 'refused' })).toBeNull();
     expect(dutyAfter(day, { attempts: 1, isDamaged: true })).toBeNull();
   });
 

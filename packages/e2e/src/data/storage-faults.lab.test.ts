@@ -119,9 +119,10 @@ test('changed bytes are found without a backup, and a repair keeps what is reada
 });
 
 test('a renamed unit reaches its earlier snapshots as its plan says', async () => {
+  await ctl('data backup wiki');
   await lab.sh(1, 'cd /srv/wiki; sed s/%p/wiki/ wiki.service >pages.service; rm wiki.service');
   const command = 'data restore pages.service --from wiki.service';
-  expect(await ctl('apply --yes --prune --project wiki wiki')).toContain(command);
+  expect(await ctl('apply --yes --prune --most 3 --project wiki wiki')).toContain(command);
   await lab.sh(1, 'rm /var/lib/wiki/note');
   await ctl(`${command} --yes`);
   expect(await lab.sh(1, 'cat /var/lib/wiki/note')).toBe('kept');
