@@ -30,8 +30,6 @@ export const verbs: Readonly<Record<string, () => Promise<DefineVerb>>> = {
   unload: async () => (await import('./commands/units/stop.ts')).defineUnloadVerb,
   restart: async () => (await import('./commands/units/restart.ts')).defineRestartVerb,
   run: async () => (await import('./commands/units/run.ts')).defineRunVerb,
-  'port-forward': async () =>
-    (await import('./commands/units/port-forward.ts')).definePortForwardVerb,
   exec: async () => (await import('./commands/units/exec.ts')).defineExecVerb,
   scale: async () => (await import('./commands/units/scale.ts')).defineScaleVerb,
   destroy: async () => (await import('./commands/units/destroy.ts')).defineDestroyVerb,
@@ -55,6 +53,8 @@ export const verbs: Readonly<Record<string, () => Promise<DefineVerb>>> = {
   ssh: async () => (await import('./commands/machines/ssh.ts')).defineSshVerb,
   names: async () => (await import('./commands/names.ts')).defineDnsNamesVerb,
   routes: async () => (await import('./commands/routes.ts')).defineRoutesVerb,
+  'port-forward': async () =>
+    (await import('./commands/units/port-forward.ts')).definePortForwardVerb,
   credential: async () => (await import('./commands/credential.ts')).defineCredentialVerb,
   env: async () => (await import('./commands/env.ts')).defineEnvVerb,
   token: async () => (await import('./commands/access/token.ts')).defineTokenVerb,
