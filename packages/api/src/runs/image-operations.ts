@@ -58,7 +58,7 @@ async function describeImages(exchange: HttpExchange, context: ApiContext) {
   const request = await readValidJson(exchange, imageQueryRequest);
   const { unit, near = unit } = request;
   const snapshot = (await context.units.cluster()).snapshot();
-  if (request.pull) assertFeatureSupported(snapshot, 'checklist');
+  if (request.pull) assertFeatureSupported(snapshot, 'pinnedImages');
   const query = { ...request, logins: await readLogins(context, request) };
   const holders = [unit, near]
     .flatMap((name) => unitsNamed(snapshot, name))
@@ -67,7 +67,7 @@ async function describeImages(exchange: HttpExchange, context: ApiContext) {
   const others = query.logins.length === 0 ? [...snapshot.machines.keys()].sort() : [];
   const machine = [...holders, context.self.machineId, ...others]
     .flatMap((id) => snapshot.machines.get(id) ?? [])
-    .find((each) => each.podman !== undefined && knowsFeature(each, 'checklist'))?.id;
+    .find((each) => each.podman !== undefined && knowsFeature(each, 'pinnedImages'))?.id;
   if (machine === undefined) throw noPodmanError();
   addAuditFields(exchange.req, { machine, units: [unit] });
   const { images } = await describeOn(context, machine, query, exchange.signal);

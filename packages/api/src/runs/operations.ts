@@ -131,7 +131,7 @@ async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<vo
 
 async function assertKnowsExec({ units }: ApiContext, id: string): Promise<void> {
   const machine = (await units.cluster()).snapshot().machines.get(id);
-  if (machine === undefined || knowsFeature(machine, 'checklist')) return;
+  if (machine === undefined || knowsFeature(machine, 'exec')) return;
   throw new HttpError(
     409,
     'older-version',

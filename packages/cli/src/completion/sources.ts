@@ -100,6 +100,7 @@ export const operandCompletionSources: Readonly<
   events: [[units(() => true), projects]],
   top: [[units(isPlaced), projects]],
   'list-units': [[units(isPlaced), projects]],
+  exec: [[units(isPlaced)], []],
   run: [[units(isPlaced)], []],
   'port-forward': [[units(isPlaced)], []],
   'list-unit-files': [[units(() => true)]],

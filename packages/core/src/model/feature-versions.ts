@@ -44,6 +44,8 @@ const firstVersions = {
   checklist: 22,
   generatedSecrets: 22,
   backupStorage: 22,
+  exec: 22,
+  pinnedImages: 22,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

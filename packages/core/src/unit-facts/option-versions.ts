@@ -35,7 +35,7 @@ const optionVersions: readonly OptionVersion[] = [
   },
   { feature: 'blueGreen', describe: (facts) => facts.isBlueGreen && 'has Strategy=blue-green' },
   { feature: 'firewall', options: ['PublicPorts'] },
-  { feature: 'checklist', options: ['PinnedImage'] },
+  { feature: 'pinnedImages', options: ['PinnedImage'] },
   { feature: 'routeReuse', options: ['RouteReuse'] },
   { feature: 'errorLimit', options: ['RouteErrorLimit'] },
   { feature: 'routeAlert', options: ['RouteAlert'] },
