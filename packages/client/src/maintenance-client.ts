@@ -24,6 +24,8 @@ import type {
   UsageQuery,
   OsUpdatesBody,
   PackageAction,
+  PackageSkipRequest,
+  PackageSkipsBody,
   UpdateGroupPatch,
   UpdateGroupWrittenBody,
   LeftDataBody,
@@ -114,5 +116,7 @@ export function machineAdminClient({ get, json, longPoll }: RequestFunctions) {
       patch === null ? json('DELETE', groupPath(group)) : json('PATCH', groupPath(group), patch),
     actOnPackages: (group: string, action: PackageAction) =>
       json<{ revision: number }>('POST', `${groupPath(group)}/packages`, { action }),
+    skipPackages: (group: string, request: PackageSkipRequest) =>
+      json<PackageSkipsBody>('POST', `${groupPath(group)}/skips`, request),
   };
 }

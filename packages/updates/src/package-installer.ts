@@ -75,9 +75,11 @@ export class PackageInstaller {
       // A download after the others have finished theirs could get newer versions.
       if (pending !== undefined || install === undefined)
         return { ...empty, state: 'unavailable', error: 'it waits for the next freeze' };
-      await manager.freeze(frozenAt, install);
+      await manager.freeze(frozenAt, install, updates);
       return (await manager.report(frozenAt, watched)) ?? { ...empty, state: 'downloading' };
     }
+    const soakEndedAt = canary?.machine === machine ? canary.soak?.endedAt : undefined;
+    if (soakEndedAt !== undefined) return { ...report, soakEndedAt };
     const task = maintenance()?.task;
     const isDrained = task?.type === 'reboot' && task.state === 'draining';
     if (report.state !== 'ready' || !begun.includes(machine) || !isDrained) return report;

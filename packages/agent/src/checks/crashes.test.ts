@@ -39,3 +39,13 @@ test('another run means a crash only if systemd has restarted the service by its
 test('a crash and the failed start after it are both found', () => {
   expect(crashes(seen, {}, { restarts: 1 })).toMatchObject([{ upMs: 3_000 }, { upMs: 0 }]);
 });
+
+test.each([1_000, 5_000])(
+  'a run keeps its length if the times are of the next one (%d)',
+  (activeAt) => {
+    const look = { run: { ...badRun, invocationId: 'a' } };
+    expect(crashes(seen, look, { restarts: 1, activeAt })).toMatchObject([
+      { ranMs: 3_000, upMs: 3_000 },
+    ]);
+  },
+);

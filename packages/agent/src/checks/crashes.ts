@@ -72,12 +72,25 @@ export function detectCrashes(
   // A run that began before the last requested start may have used another unit file.
   const isOlder = !isActiveRunShown && (times?.mainStartedAt ?? Infinity) < (requestedAt ?? 0);
   if (shown !== null && times !== null && !isOlder) {
-    crashes.push(crashOf(shown, times, { requestedAt: isFirst ? requestedAt : null, now }));
+    crashes.push(
+      crashOf(shown, isActiveRunShown ? timesOfActiveRun(note, times) : times, {
+        requestedAt: isFirst ? requestedAt : null,
+        now,
+      }),
+    );
   } else if (failedStart !== null && !isFirst && note.crash === undefined) {
     const result = failedStart === 'timeout' ? failedStart : 'unknown';
     crashes.push({ invocationId: null, result, ranMs: span(requestedAt ?? now, now), upMs: 0 });
   }
   return crashes;
+}
+
+/** Corrects the times if systemd began the next run between the reads of the result and of them. */
+function timesOfActiveRun({ active }: InvocationNote, times: InvocationTimes): InvocationTimes {
+  const { mainStartedAt, activeUntil } = times;
+  if (active === undefined || activeUntil === null || (mainStartedAt ?? 0) <= activeUntil)
+    return times;
+  return { ...times, mainStartedAt: active.since, activeAt: active.since };
 }
 
 function crashOf(

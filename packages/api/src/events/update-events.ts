@@ -55,15 +55,21 @@ export function packageUpdatesEvent(change: RecordChangeOf<'packages'>): EventCo
 function describeProgress(before: PackageUpdates, after: PackageUpdates): string | null {
   const { canary, begun, pending = [], startedBy } = after;
   const [was, stage] = [packageRolloutStage(before), packageRolloutStage(after)];
-  const list = describePackages(canary?.packages ?? {});
+  const list = describePackages(canary ?? { packages: {} });
   const machine = shortMachineId(canary?.machine ?? '');
+  if (after.release !== before.release) return `release=${after.release ?? ''}`;
+  const skipped = (after.skipped ?? []).map(({ source, version }) => `${source} ${version}`);
+  if (skipped.length !== (before.skipped?.length ?? 0))
+    return `the skipped versions are now: ${skipped.join(', ') || 'none'}`;
   const installer = begun.find((id) => !before.begun.includes(id));
   if (installer !== undefined)
     return `${shortMachineId(installer)} installs ${canary ? list : 'them'}`;
   if (startedBy !== undefined && startedBy.at !== before.startedBy?.at)
     return `${startedBy.by} has started the rollout`;
   if (before.canary !== undefined && canary === undefined)
-    return `${describePackages(before.canary.packages)} may go to the other machines`;
+    return `${describePackages(before.canary)} may go to the other machines`;
+  const repeatedFor = canary?.soak?.repeatedFor?.[before.canary?.soak?.repeatedFor?.length ?? 0];
+  if (repeatedFor !== undefined) return `the soak begins again, because ${repeatedFor} has crashed`;
   if (stage === was) return null;
   if (stage === 'waiting')
     return `${pending.length} of ${after.machines.length} machines have updates`;

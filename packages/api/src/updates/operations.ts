@@ -17,6 +17,7 @@ import { renderAbsentUpdateRows, renderOsUpdates } from './render-updates.ts';
 import { writeUpdateGroup } from './write-group.ts';
 import { actOnPackageRollout } from './write-packages.ts';
 import { previewReboot, requestReboot } from './write-reboot.ts';
+import { writePackageSkips } from './write-skips.ts';
 
 export const osUpdateOperations: OperationsByPath = {
   '/v1/machines/{id}/reboot': {
@@ -100,6 +101,18 @@ export const osUpdateOperations: OperationsByPath = {
       handle: async (exchange, context) => {
         const { action } = await readValidJson(exchange, schemas.packageActionRequest);
         return actOnPackageRollout(writeContextOf(exchange, context), groupOf(exchange), action);
+      },
+    },
+  },
+  '/v1/updates/{group}/skips': {
+    POST: {
+      summary: 'Leaves the pending versions of source packages out, or allows them again.',
+      body: schemas.packageSkipRequest,
+      responses: { 200: schemas.packageSkipsResponse },
+      errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
+      handle: async (exchange, context) => {
+        const request = await readValidJson(exchange, schemas.packageSkipRequest);
+        return writePackageSkips(writeContextOf(exchange, context), groupOf(exchange), request);
       },
     },
   },

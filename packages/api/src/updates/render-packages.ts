@@ -26,9 +26,11 @@ export function packageRolloutStage({
 export function renderPackageRollout(snapshot: ClusterSnapshot, updates: PackageUpdates): Rollout {
   const { group, install = null, soakMs, frozenAt, pending = [], startedBy, canary } = updates;
   const stage = packageRolloutStage(updates);
-  const common = { group, install, soakMs, frozenAt, stage, pending: [...pending] };
+  const { release, skipped = [] } = updates;
+  const choices = { ...(release !== undefined && { release }), skipped: [...skipped] };
+  const common = { group, install, soakMs, ...choices, frozenAt, stage, pending: [...pending] };
   if (canary === undefined) return { ...common, canary: null };
-  const { machine, packages, soak, failure } = canary;
+  const { machine, packages, sources = {}, soak, failure } = canary;
   const soakEndsAt = soak?.unexercised === undefined ? null : soak.since + soakMs;
   const settings = startedBy === undefined ? snapshot.updateGroups.get(group) : undefined;
   const opensAt = soakEndsAt && settings && rebootWindowState(settings, soakEndsAt).period?.start;
@@ -40,6 +42,8 @@ export function renderPackageRollout(snapshot: ClusterSnapshot, updates: Package
     canary: {
       machine,
       packages,
+      sources,
+      repeatedFor: [...(soak?.repeatedFor ?? [])],
       soakEndsAt,
       othersFollowAt: soakEndsAt === null || isLast ? null : Math.max(soakEndsAt, opensAt ?? 0),
       notExercised: [...unexercised].sort(),
@@ -56,11 +60,18 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
     const isLeftOut = updates?.install !== undefined && machine.system?.rebootNeed === 'no';
     return isLeftOut ? { state: 'unknown', why: reasons.unavailable } : {};
   }
-  const { state, plan, keptBack, error = null } = report;
-  const changes = plan.map(({ name, from = null, to, isSecurity = false }) => {
-    return { name, from, to, isSecurity };
+  const { state, plan, keptBack, error = null, sourceError, grubNeedsDisk } = report;
+  const changes = plan.map(({ name, source = name, from = null, to, isSecurity = false }) => {
+    return { name, source, from, to, isSecurity };
   });
-  const packages = { state, changes, keptBack: [...keptBack], error };
+  const packages = {
+    state,
+    changes,
+    keptBack: [...keptBack],
+    error,
+    ...(sourceError !== undefined && { sourceError }),
+    ...(grubNeedsDisk && { grubNeedsDisk }),
+  };
   const isAwaited = awaitedInstallation(snapshot, machine.id) !== undefined;
   const isCurrent = state === 'booted' || (state === 'ready' && plan.length === 0 && !isAwaited);
   const awaitsSoak = updates?.canary?.machine === machine.id && updates.begun.includes(machine.id);
@@ -68,6 +79,8 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
     return { packages, state: 'waiting', why: 'its soak begins after `musterctl uncordon`' };
   const failure = updates?.canary?.machine === machine.id ? updates.canary.failure : undefined;
   if (isCurrent && failure !== undefined) return { packages, state: 'waiting', why: failure.why };
+  if (isCurrent && sourceError !== undefined && machine.system?.rebootNeed !== 'yes')
+    return { packages, state: 'unknown', why: 'it could not read all of its sources' };
   if (isCurrent) return { packages };
   const isKnown = state !== 'downloading' && state !== 'unavailable';
   const mayBeCurrent = !isKnown && machine.system?.rebootNeed !== 'yes';

@@ -46,13 +46,17 @@ export function renderOsUpdates(
   }
   const keyOf = ({ group, hostname, machine }: Row): string =>
     `${group}\0${hostname ?? ''}\0${machine}`;
+  // After install=off, a record without machines only keeps the settings.
+  const rollouts = [...snapshot.packageUpdates.values()].filter(
+    (each) => each.install !== undefined || each.canary !== undefined || each.machines.length > 0,
+  );
   return {
     revision,
     groups: [...updateGroups.values()]
       .sort((a, b) => (a.name < b.name ? -1 : 1))
       .map((group) => renderUpdateGroup(group, now.at)),
-    ...(snapshot.packageUpdates.size > 0 && {
-      packageRollouts: [...snapshot.packageUpdates.values()]
+    ...(rollouts.length > 0 && {
+      packageRollouts: rollouts
         .sort((a, b) => (a.group < b.group ? -1 : 1))
         .map((updates) => renderPackageRollout(snapshot, updates)),
     }),

@@ -27,14 +27,13 @@ export async function writeUpdateGroup(
   const isSetting = Object.keys(patch ?? {}).some((key) => key !== 'isPaused');
   const { units, clock, origin } = writer;
   const message = `the group ${name} is being changed by others, try again`;
-  const settings = patch ?? { install: null };
   const packagesIn = (snapshot: ClusterSnapshot): PackageUpdates | null =>
-    withPackageSettings(snapshot, name, settings, clock.now());
+    withPackageSettings(snapshot, name, patch, clock.now());
   let changesPackages = false;
   const body = await retryWithSnapshot(writer, message, async (snapshot) => {
     // Settings of packages are checked before anything is written.
     changesPackages =
-      ('install' in settings || 'soakMs' in settings) &&
+      (patch === null || ['install', 'soakMs', 'release'].some((key) => key in patch)) &&
       (packagesIn(snapshot) !== null || snapshot.packageUpdates.has(name));
     const stored = snapshot.updateGroups.get(name);
     if (isSetting) assertFeatureSupported(snapshot, 'reboots');

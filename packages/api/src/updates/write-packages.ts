@@ -19,17 +19,18 @@ import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { writeCordon } from '../machines/write-maintenance.ts';
 
-type Settings = Pick<UpdateGroupPatch, 'install' | 'soakMs'>;
+type Settings = Pick<UpdateGroupPatch, 'install' | 'soakMs' | 'release'>;
 
 /**
  * Returns the group's record with new settings, or null if none is needed.
+ * @param settings - null turns the updates of the group off, and removes the settings
  * @throws {HttpError} 409 if a machine cannot install packages
  * @throws {InvalidInputError}
  */
 export function withPackageSettings(
   snapshot: ClusterSnapshot,
   group: string,
-  settings: Settings,
+  settings: Settings | null,
   at: number,
 ): PackageUpdates | null {
   const empty = { group, soakMs: defaultSoakMs, frozenAt: 0, machines: [], begun: [], soaked: {} };
@@ -37,17 +38,25 @@ export function withPackageSettings(
     ...empty,
     modRevision: 0,
   };
-  const { install = before ?? null, soakMs = stored.soakMs } = settings;
+  const { install = before ?? null, soakMs, release }: Settings = settings ?? { install: null };
   const hasOpenCanary = stored.canary !== undefined && stored.canary.isAbandoned !== true;
   const isUnderWay = stored.begun.length > 0 || hasOpenCanary;
-  if (install === null && settings.soakMs !== undefined)
+  if (install === null) {
+    if (soakMs !== undefined || release !== undefined)
+      throw new InvalidInputError(
+        `${soakMs === undefined ? 'release' : 'soak'}= applies to packages, so it needs install=all or install=security`,
+      );
+    // Without the canary's record, the next rollout would take its packages to a second machine.
+    if (isUnderWay || stored.canary !== undefined) return stored;
+    if (settings === null || !snapshot.packageUpdates.has(group)) return null;
+    return { ...stored, machines: [], pending: [], soaked: {} };
+  }
+  if (release != null && install !== 'all')
     throw new InvalidInputError(
-      'soak= applies to packages, so it needs install=all or install=security',
+      'release= needs install=all, because an upgrade changes all packages',
     );
-  // Without the canary's record, the next rollout would take its packages to a second machine.
-  if (install === null) return isUnderWay || stored.canary !== undefined ? stored : null;
-  assertFeatureSupported(snapshot, 'packages');
-  const next = { ...stored, install, soakMs };
+  assertFeatureSupported(snapshot, release === undefined ? 'packages' : 'packageChoices');
+  const next = withRelease({ ...stored, install, soakMs: soakMs ?? stored.soakMs }, release);
   if (install === before) return next;
   const lacking = machinesOfGroup(snapshot, group).find(({ system }) => system?.hasApt !== true);
   if (lacking !== undefined) {
@@ -55,6 +64,26 @@ export function withPackageSettings(
     throw new HttpError(409, 'not-now', message);
   }
   return isUnderWay ? next : withNewFreeze(snapshot, next, at);
+}
+
+function withRelease(updates: PackageUpdates, release: Settings['release']): PackageUpdates {
+  const { release: before = null, ...rest } = updates;
+  if (release === undefined || release === before) return updates;
+  return withFreezeRequest(release === null ? rest : { ...rest, release });
+}
+
+/** Asks the leader for a new freeze. An earlier `updates start` does not apply to its versions. */
+export function withFreezeRequest({
+  startedBy: _startedBy,
+  ...updates
+}: PackageUpdates): PackageUpdates {
+  return { ...updates, needsFreeze: true };
+}
+
+export function installsNoPackages(group: string): NotFoundError {
+  return new NotFoundError(
+    `the group ${group} installs no packages: see install= of \`musterctl updates set\``,
+  );
 }
 
 /**
@@ -90,9 +119,7 @@ export async function actOnPackageRollout(
   const revision = await changePackageUpdates(writer, group, (snapshot) => {
     const updates = snapshot.packageUpdates.get(group);
     if (updates === undefined || (action === 'start' && updates.install === undefined))
-      throw new NotFoundError(
-        `the group ${group} installs no packages: see install= of \`musterctl updates set\``,
-      );
+      throw installsNoPackages(group);
     if (action === 'start') return started(snapshot, updates, { ...writer.origin, at });
     const { canary } = updates;
     if (canary === undefined)
@@ -143,7 +170,10 @@ function started(
     );
   assertFeatureSupported(snapshot, 'packages');
   const isHealthy = canary?.failure === undefined;
-  const hasMore = begun.length > 0 || pending.some((id) => snapshot.machines.has(id));
+  const canInstall = (id: string): boolean =>
+    snapshot.machines.has(id) &&
+    (packageReportOf(snapshot, updates, id)?.state ?? 'ready') === 'ready';
+  const hasMore = begun.length > 0 || pending.some(canInstall);
   if (isHealthy && isInUse === true && hasMore)
     return { ...updates, ...(canary && { canary }), startedBy };
   const busy = [...begun, ...updates.machines.filter((id) => isInstallingPackages(snapshot, id))];

@@ -34,7 +34,7 @@ test('a soak shows its packages, its end, when the others follow, and what it le
     'a soaks libc6 2 for another 2h.',
     'The other machines follow in 1d.',
     'The soak does not exercise db.service.',
-    'Held, or left out because they would remove others: held',
+    'Left out (held, skipped, unavailable or in conflict): held',
   ]);
   expect(lines.at(-1)).toMatch(/^libc6 +1 +2\S+ +yes +b, c$/);
   expect(lines.join('')).not.toContain('\u001B');

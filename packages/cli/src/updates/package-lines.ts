@@ -6,7 +6,7 @@ import {
   shortList,
   updatesCommand,
 } from '@muster/core';
-import type { OsUpdatesBody } from '@muster/protocol';
+import type { OsUpdatesBody, PackageSkipsBody } from '@muster/protocol';
 import { labelAndEscape } from '../output/machine-label.ts';
 import { formatTable } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
@@ -24,21 +24,40 @@ export function packageLines(body: OsUpdatesBody, display: Display): string[] {
   const { packageRollouts = [], machines } = body;
   return packageRollouts.flatMap((rollout) => {
     const rows = machines.filter(({ group }) => group === rollout.group);
-    const keptBack = [...new Set(rows.flatMap(({ packages }) => packages?.keptBack ?? []))].sort();
     const notes = [
       `Packages of the group ${rollout.group}: ${packageSettings(rollout)}, frozen ${ageText(rollout.frozenAt, display.now)} ago`,
       ...stageLines(rollout, display),
-      ...(keptBack.length === 0
-        ? []
-        : [`Held, or left out because they would remove others: ${keptBack.join(', ')}`]),
+      ...leftOutLines(rollout, rows),
     ];
     const table = pendingTable(rows, display);
     return ['', ...notes.map((note) => labelAndEscape(note, display.nameOf)), ...table];
   });
 }
 
-export function packageSettings({ install, soakMs }: Rollout): string {
-  return `install=${install ?? 'off'} soak=${formatTimeSpan(soakMs).replaceAll(' ', '')}`;
+export function packageSettings({ install, soakMs, release }: Rollout): string {
+  const soak = formatTimeSpan(soakMs).replaceAll(' ', '');
+  return `install=${install ?? 'off'} soak=${soak}${release ? ` release=${release}` : ''}`;
+}
+
+export function listSkippedVersions(versions: PackageSkipsBody['versions']): string {
+  return versions.map(({ source, version }) => `${source} ${version}`).join(', ');
+}
+
+function leftOutLines({ skipped = [] }: Rollout, rows: readonly Row[]): string[] {
+  const where = (some: readonly Row[]): string => shortList(some.map(({ machine }) => machine));
+  const keptBack = [...new Set(rows.flatMap(({ packages }) => packages?.keptBack ?? []))].sort();
+  const withoutGrub = rows.filter(({ packages }) => packages?.grubNeedsDisk);
+  const lines: string[] = [];
+  if (skipped.length > 0) lines.push(`Skipped: ${listSkippedVersions(skipped)}`);
+  if (keptBack.length > 0)
+    lines.push(`Left out (held, skipped, unavailable or in conflict): ${keptBack.join(', ')}`);
+  for (const [error, some] of groupBy(rows, ({ packages }) => packages?.sourceError ?? ''))
+    if (error !== '') lines.push(`A source is left out on ${where(some)}: ${error}`);
+  if (withoutGrub.length > 0)
+    lines.push(
+      `GRUB is left out on ${where(withoutGrub)}, because it is not set up for a disk that exists. Run this there: dpkg-reconfigure grub-pc`,
+    );
+  return lines;
 }
 
 function stageLines({ stage, group, canary, pending }: Rollout, { now }: Display): string[] {
@@ -47,8 +66,8 @@ function stageLines({ stage, group, canary, pending }: Rollout, { now }: Display
     const left = `${pending.length} ${pending.length === 1 ? 'machine has' : 'machines have'}`;
     return pending.length === 0 ? [] : [`${left} packages to install.`];
   }
-  const { machine, packages, soakEndsAt, othersFollowAt, notExercised, failure } = canary;
-  const list = describePackages(packages);
+  const { machine, soakEndsAt, othersFollowAt, notExercised, failure, repeatedFor = [] } = canary;
+  const list = describePackages(canary);
   const command = (verb: string): string => `\`${updatesCommand(verb, group)}\``;
   if (stage === 'abandoned')
     return [
@@ -63,6 +82,7 @@ function stageLines({ stage, group, canary, pending }: Rollout, { now }: Display
   const inWords = (at: number): string => formatTimeSpan(roundSpan(Math.max(0, at - now)));
   return [
     `${machine} soaks ${list} for another ${inWords(soakEndsAt)}.`,
+    ...repeatedFor.map((service) => `The soak began again, because ${service} has crashed once.`),
     ...(othersFollowAt === null
       ? []
       : [`The other machines follow in ${inWords(othersFollowAt)}.`]),

@@ -13,10 +13,27 @@ export type PackageVersions = Readonly<Record<string, string>>;
 
 export interface PackageChange {
   readonly name: string;
+  /** The source package, if it has another name. An older musterd never reports it. */
+  readonly source?: string;
   /** Absent for a new dependency. */
   readonly from?: string;
   readonly to: string;
   readonly isSecurity?: true;
+}
+
+/** Stands for the binary packages of a source package that have this version. */
+export interface SkippedVersion {
+  readonly source: string;
+  readonly version: string;
+}
+
+/** A template or unit that has crashed without new packages. */
+export interface UsualCrash {
+  readonly service: string;
+  /** How long it runs between two crashes, as far as that is known. */
+  readonly afterMs: number;
+  /** When a unit's state last showed the crash, in ms since the epoch. */
+  readonly seenAt: number;
 }
 
 /**
@@ -42,13 +59,21 @@ export interface PackageReport {
   readonly frozenAt: number;
   readonly state: (typeof packageStates)[number];
   readonly plan: readonly PackageChange[];
-  /** The packages whose update is left out, because they are held or would remove others. */
+  /** The packages whose update is left out, for example because they are held or skipped. */
   readonly keptBack: readonly string[];
   /** Only on the canary: the versions in which it has `Canary.packages` installed. */
   readonly versions?: PackageVersions;
+  /** Only on the canary: which of these were downgraded or removed since the installation. */
+  readonly reverted?: readonly string[];
+  /** The `endedAt` of the soak, if `versions` were read after the leader had written it. */
+  readonly soakEndedAt?: number;
+  /** Why the freeze went on without some sources or packages. */
+  readonly sourceError?: string;
+  /** GRUB is left out, because grub-pc is not set up for a disk that exists. */
+  readonly grubNeedsDisk?: true;
   /** The error message of apt or dpkg, for `unavailable` and `failed`. */
   readonly error?: string;
-  /** Since when each download has failed, in ms since the epoch. */
+  /** Since when each download has failed, at least in part, in ms since the epoch. */
   readonly failingSince?: number;
   /** Since when security updates have been pending without a break, in ms since the epoch. */
   readonly securitySince?: number;
@@ -63,6 +88,8 @@ export interface PackageReport {
 export interface Canary {
   readonly machine: string;
   readonly packages: PackageVersions;
+  /** The source packages of `packages`, where they have another name. */
+  readonly sources?: Readonly<Record<string, string>>;
   /**
    * The units that were already failing before the installation, so that the update is not blamed.
    * A template is listed if all of its instances were failing.
@@ -71,12 +98,16 @@ export interface Canary {
   /** Present once the machine has rebooted and passed its check. */
   readonly soak?: {
     readonly bootId: string;
-    /** The invocation ids of runs that crashed during the boot, which the check has tolerated. */
+    /** The invocation ids of runs that crashed during the boot, or made the soak begin again. */
     readonly forgiven: readonly string[];
     /** When the leader began to move services there, and then when it ended. In ms since the epoch. */
     readonly since: number;
     /** The services that the machine lacked when the moves ended. The soak time counts from then. */
     readonly unexercised?: readonly string[];
+    /** The services that have crashed once, for which the soak began again. */
+    readonly repeatedFor?: readonly string[];
+    /** When the time was over. The leader then waits for the machine to confirm its versions. */
+    readonly endedAt?: number;
   };
   /** Why the rollout has stopped. */
   readonly failure?: { readonly why: string; readonly at: number };
@@ -91,9 +122,15 @@ export interface Canary {
  */
 export interface PackageUpdates {
   readonly group: string;
-  /** Absent if installing was turned off while the record was still needed. */
+  /** Absent if installing was turned off. The record then keeps the other settings. */
   readonly install?: InstallScope;
   readonly soakMs: number;
+  /** The codename of a release of the system to which the machines may upgrade. */
+  readonly release?: string;
+  readonly skipped?: readonly SkippedVersion[];
+  /** `release` or `skipped` has changed since the freeze, so no further machine installs from it. */
+  readonly needsFreeze?: true;
+  readonly usualCrashes?: readonly UsualCrash[];
   /** The time of the latest freeze, in ms since the epoch, which also identifies it. */
   readonly frozenAt: number;
   /** The machines that were asked to download their updates then. */

@@ -1,4 +1,5 @@
 import type { PackageReport, PackageUpdates } from '../model/package-updates.ts';
+import { defaultUpdateGroup } from '../model/update.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import { shortList } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
@@ -11,12 +12,12 @@ const dayMs = 86_400_000;
 export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
   [...snapshot.packageUpdates.values()].flatMap(({ group, install, canary }) => {
     if (canary?.failure === undefined || canary.isAbandoned === true) return [];
-    const { machine, failure, packages } = canary;
+    const { machine, failure } = canary;
     const state = snapshot.machines.get(machine)?.system?.packages?.state;
     return {
       subject: group,
       title: `The package update has stopped at ${machine}`,
-      why: `${failure.why}\nPackages: ${describePackages(packages)}`,
+      why: `${failure.why}\nPackages: ${describePackages(canary)}`,
       remedy: [
         ...(state === 'installing'
           ? ['dpkg still runs there. To end it: systemctl stop muster-install']
@@ -28,6 +29,7 @@ export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
               `If the packages are not at fault: ${updatesCommand('accept', group)}`,
             ]
           : []),
+        `To keep a package from the other machines: musterctl updates skip${group === defaultUpdateGroup ? '' : ` --group ${group}`} PACKAGE`,
         `To wait for newer versions: ${updatesCommand('abandon', group)}`,
       ].join('\n'),
       machines: [machine],
@@ -67,11 +69,12 @@ export const findFailingApt: ProblemFinder = (evidence) =>
     const failing = reports.filter(({ failingSince = Infinity }) => {
       return evidence.now - failingSince > dayMs;
     });
+    const isPartial = failing.every(({ sourceError }) => sourceError !== undefined);
     return {
       reports: failing,
-      title: 'apt has been unable to download updates for a day on',
-      why: failing[0]?.error ?? 'It is trying again.',
-      remedy: `Fix what \`apt-get update\` reports there. To try again now: ${updatesCommand('start', group)}`,
+      title: `apt has been unable to download ${isPartial ? 'some ' : ''}updates for a day on`,
+      why: failing[0]?.sourceError ?? failing[0]?.error ?? 'It is trying again.',
+      remedy: `Correct the sources there, and check them with \`apt-get update\`. To try again now: ${updatesCommand('start', group)}`,
     };
   });
 

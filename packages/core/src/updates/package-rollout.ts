@@ -41,7 +41,7 @@ export function awaitedInstallation(
   if (machine === undefined || updates?.install === undefined) return undefined;
   const isPending = updates.pending?.includes(id) && !updates.begun.includes(id);
   const isReady = packageReportOf(snapshot, updates, id)?.state === 'ready';
-  return isPending && isReady ? updates : undefined;
+  return isPending && isReady && updates.needsFreeze !== true ? updates : undefined;
 }
 
 /** Whether dpkg runs on a present machine, or is about to. */
@@ -69,9 +69,10 @@ export function unsoakedVersions(
 /** Returns the record with a new freeze, which asks the group's machines to download updates. */
 export function withNewFreeze(
   snapshot: ClusterSnapshot,
-  { pending: _pending, isInUse: _isInUse, startedBy: _startedBy, ...kept }: PackageUpdates,
+  { needsFreeze: _needsFreeze, ...updates }: PackageUpdates,
   at: number,
 ): PackageUpdates {
+  const { pending: _pending, isInUse: _isInUse, startedBy: _startedBy, ...kept } = updates;
   const machines = machinesOfGroup(snapshot, kept.group).map(({ id }) => id);
   return { ...kept, frozenAt: at === kept.frozenAt ? at + 1 : at, machines, begun: [] };
 }
@@ -86,8 +87,8 @@ export function withMachineUpdated(updates: PackageUpdates, id: string): Package
 }
 
 /** Returns the canary without the outcome of its last attempt, so that it goes first again. */
-export function canaryToRepair({ machine, packages, excused }: Canary): Canary {
-  return { machine, packages, excused };
+export function canaryToRepair({ machine, packages, sources, excused }: Canary): Canary {
+  return { machine, packages, ...(sources && { sources }), excused };
 }
 
 /** Whether a unit was failing before the installation, so that its failures do not count. */
@@ -100,8 +101,15 @@ export function updatesCommand(verb: string, group: string): string {
   return `musterctl updates ${verb}${group === defaultUpdateGroup ? '' : ` ${group}`}`;
 }
 
-export function describePackages(packages: PackageVersions): string {
-  const all = Object.entries(packages).map(([name, version]) => `${name} ${version}`);
+/** Lists the first few source packages, each with the version of one of its binary packages. */
+export function describePackages({
+  packages,
+  sources,
+}: Pick<Canary, 'packages' | 'sources'>): string {
+  const bySource = new Map(
+    Object.entries(packages).map(([name, version]) => [sources?.[name] ?? name, version]),
+  );
+  const all = [...bySource].map(([source, version]) => `${source} ${packages[source] ?? version}`);
   return all.length === 0 ? 'no new packages' : shortList(all, 8);
 }
 

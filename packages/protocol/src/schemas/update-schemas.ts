@@ -70,6 +70,15 @@ const packageSettings = {
     description: 'Which updates of apt packages muster installs. null: none.',
   }),
   soakMs: uint({ description: 'How long the first machine serves with new packages, alone.' }),
+  release: Type.Optional(
+    nullable(
+      Type.String({
+        pattern: '^[a-z][a-z0-9._-]{0,63}$',
+        fault: () => 'must be a codename, such as forky',
+      }),
+      { description: 'The release of the system to which the machines may upgrade. null: none.' },
+    ),
+  ),
 };
 
 export const updateGroupPatch = strictObject(
@@ -105,12 +114,41 @@ export const packageActionRequest = namedRequest('PackageActionRequest', { actio
 
 export const packageActionResponse = namedObject('PackageActionDone', { revision });
 
+export const packageSkipRequest = namedRequest('PackageSkipRequest', {
+  action: enumOf(['skip', 'unskip']),
+  packages: Type.Array(
+    Type.String({
+      pattern: '^[a-z0-9][a-z0-9+.:-]{0,199}$',
+      fault: () => 'must be the name of a package, without a version',
+    }),
+    {
+      minItems: 1,
+      maxItems: 100,
+      description: 'Source packages. For `skip`, a binary package stands for its source.',
+    },
+  ),
+});
+
+const skippedVersion = Type.Object({
+  source: Type.String({ description: 'A source package.' }),
+  version: Type.String({ description: 'The version of one or more of its binary packages.' }),
+});
+
+export const packageSkipsResponse = namedObject('PackageSkipsWritten', {
+  revision,
+  versions: Type.Array(skippedVersion, { description: 'What the request has skipped or allowed.' }),
+  installedOn: Type.Array(machine, {
+    description: 'The machines that were given a skipped version already.',
+  }),
+});
+
 const time = (description: string) =>
   nullable(Type.Number(), { description: `${description}, in ms since the epoch.` });
 
 const packageRollout = Type.Object({
   group: updateGroupName,
   ...packageSettings,
+  skipped: optionalList(skippedVersion, 'The versions that no machine installs.'),
   frozenAt: Type.Number({ description: 'When the machines were last asked to download updates.' }),
   stage: enumOf([
     'downloading',
@@ -130,6 +168,15 @@ const packageRollout = Type.Object({
       packages: Type.Record(Type.String(), Type.String(), {
         description: 'The versions that no machine has soaked, by package.',
       }),
+      sources: Type.Optional(
+        Type.Record(Type.String(), Type.String(), {
+          description: 'The source packages of `packages`, where they have another name.',
+        }),
+      ),
+      repeatedFor: optionalList(
+        Type.String(),
+        'The services that have crashed once, for which the soak began again.',
+      ),
       soakEndsAt: time('When its soak ends, once that has begun'),
       othersFollowAt: time('When the next machine can begin, if there is one'),
       notExercised: stringList(
@@ -148,12 +195,19 @@ const machinePackages = optionalObject('Present if its group has `install`.', {
   changes: Type.Array(
     Type.Object({
       name: Type.String(),
+      source: optionalString('Its source package.'),
       from: nullableString('null: it is a new dependency.'),
       to: Type.String(),
       isSecurity: Type.Boolean(),
     }),
   ),
-  keptBack: stringList('Packages that are held, or whose update would remove others.'),
+  keptBack: stringList(
+    'Packages whose update is held, skipped, unavailable, or in conflict with others.',
+  ),
+  sourceError: optionalString('Why it went on without some sources or packages.'),
+  grubNeedsDisk: optionalBoolean(
+    'GRUB is left out, because grub-pc is not set up for a disk that exists.',
+  ),
   error: nullableString('Why the download or the installation has failed.'),
 });
 

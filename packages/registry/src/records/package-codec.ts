@@ -1,5 +1,12 @@
 import { installScopes, packageStates } from '@muster/core';
-import type { Canary, PackageChange, PackageReport, PackageUpdates } from '@muster/core';
+import type {
+  Canary,
+  PackageChange,
+  PackageReport,
+  PackageUpdates,
+  SkippedVersion,
+  UsualCrash,
+} from '@muster/core';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 
@@ -9,12 +16,17 @@ export const readPackageReport = field.object<PackageReport>({
   state: (f, name) => packageStates.find((word) => word === f.text(name)) ?? 'installing',
   plan: field.objects<PackageChange>({
     name: field.text,
+    source: field.optional(field.text),
     from: field.optional(field.text),
     to: field.text,
     isSecurity: field.trueOrAbsent,
   }),
   keptBack: field.texts,
   versions: field.optional((f, name) => f.texts(name)),
+  reverted: field.optional(field.texts),
+  soakEndedAt: field.optional(field.count),
+  sourceError: field.optional(field.text),
+  grubNeedsDisk: field.trueOrAbsent,
   error: field.optional(field.text),
   failingSince: field.optional(field.count),
   securitySince: field.optional(field.count),
@@ -24,6 +36,7 @@ export const readPackageReport = field.object<PackageReport>({
 const readCanary = field.object<Canary>({
   machine: field.text,
   packages: (f, name) => f.texts(name),
+  sources: field.optional((f, name) => f.texts(name)),
   excused: field.texts,
   soak: field.optional(
     field.object({
@@ -31,6 +44,8 @@ const readCanary = field.object<Canary>({
       forgiven: field.texts,
       since: field.count,
       unexercised: field.optional(field.texts),
+      repeatedFor: field.optional(field.texts),
+      endedAt: field.optional(field.count),
     }),
   ),
   failure: field.optional(field.object({ why: field.text, at: field.count })),
@@ -43,6 +58,14 @@ export const { encode: encodePackageUpdates, parse: parsePackageUpdates } = name
 >('group', {
   install: field.optional(field.oneOf(installScopes)),
   soakMs: field.count,
+  release: field.optional(field.text),
+  skipped: field.optional(
+    field.objects<SkippedVersion>({ source: field.text, version: field.text }),
+  ),
+  needsFreeze: field.trueOrAbsent,
+  usualCrashes: field.optional(
+    field.objects<UsualCrash>({ service: field.text, afterMs: field.count, seenAt: field.count }),
+  ),
   frozenAt: field.count,
   machines: field.texts,
   pending: field.optional(field.texts),

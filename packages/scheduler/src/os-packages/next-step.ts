@@ -1,8 +1,10 @@
 import {
   canaryToRepair,
+  knowsFeature,
   machinesOfGroup,
   machinesTooOldFor,
   packageReportOf,
+  shortList,
   unexercisedServices,
   withMachineUpdated,
   withNewFreeze,
@@ -10,7 +12,16 @@ import {
 import type { Canary, ClusterSnapshot, PackageUpdates, RequestedMove } from '@muster/core';
 import type { ErrorComparison } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
-import { crashesOn, planSoakLoad, soakErrorFailure, soakFailure } from './soak.ts';
+import { sourcePackagesOf } from '../reboots/package-rules.ts';
+import { withUsualCrashes } from '../reboots/usual-crashes.ts';
+import {
+  crashesOn,
+  isRecoveringFromCrash,
+  planSoakLoad,
+  soakErrorFailure,
+  soakFailure,
+  unusualCrashes,
+} from './soak.ts';
 
 const freezeEveryMs = 6 * 3_600_000;
 /** A machine that needs longer for its download waits for the next freeze. */
@@ -37,6 +48,8 @@ export type PackageStep =
   /** Nothing is due before `until`, in ms since the epoch, unless a record changes. */
   | { readonly type: 'wait'; readonly until?: number };
 
+type Soak = NonNullable<Canary['soak']>;
+
 const wait = { type: 'wait' } as const;
 const write = (next: PackageUpdates): PackageStep => ({ type: 'record', next });
 
@@ -45,8 +58,14 @@ const write = (next: PackageUpdates): PackageStep => ({ type: 'record', next });
  * reboot of each machine are steps of `reboots`.
  */
 export function nextPackageStep(context: PackageContext, updates: PackageUpdates): PackageStep {
+  const { needsFreeze, install, begun, canary, startedBy } = updates;
+  const isStopped = canary?.failure !== undefined && canary.isAbandoned !== true;
+  if (needsFreeze === true && install !== undefined && begun.length === 0 && !isStopped) {
+    const next = withNewFreeze(context.snapshot, updates, context.at);
+    return write({ ...next, ...(startedBy && { startedBy }) });
+  }
   if (updates.pending === undefined) return endDownloads(context, updates);
-  for (const id of updates.begun) {
+  for (const id of begun) {
     const step = followMachine(context, updates, id);
     if (step.type !== 'wait' || step.until !== undefined) return step;
   }
@@ -71,14 +90,17 @@ function isFreezeDue({ snapshot, at }: PackageContext, updates: PackageUpdates):
 }
 
 /** Ends the freeze once all machines have answered. One that comes later could see newer versions. */
-function endDownloads(context: PackageContext, updates: PackageUpdates): PackageStep {
+function endDownloads(context: PackageContext, stored: PackageUpdates): PackageStep {
   const { snapshot, at } = context;
-  const { machines, frozenAt, canary } = updates;
-  const reportOf = (id: string) => packageReportOf(snapshot, updates, id);
+  const { machines, frozenAt, canary, skipped = [] } = stored;
+  const reportOf = (id: string) => packageReportOf(snapshot, stored, id);
   const isAwaited = (id: string): boolean =>
     snapshot.machines.has(id) && (reportOf(id)?.state ?? 'downloading') === 'downloading';
   if (machines.some(isAwaited) && Math.abs(at - frozenAt) < downloadLimitMs) return wait;
+  const updates = withUsualCrashes(snapshot, stored, at);
+  const ignoringSkips = skipped.length === 0 ? [] : machinesTooOldFor(snapshot, 'packageChoices');
   const pending = machines.filter((id) => {
+    if (ignoringSkips.includes(id)) return false;
     const report = reportOf(id);
     return report?.state === 'ready' && (report.plan.length > 0 || id === canary?.machine);
   });
@@ -101,7 +123,7 @@ function followMachine(context: PackageContext, updates: PackageUpdates, id: str
   const { task, cordon } = snapshot.maintenance.get(id) ?? {};
   const reboot = task?.type === 'reboot' ? task : undefined;
   const canary = updates.canary?.machine === id ? updates.canary : undefined;
-  const { state, error } = packageReportOf(snapshot, updates, id) ?? {};
+  const { state, error, reverted } = packageReportOf(snapshot, updates, id) ?? {};
   const fail = (why: string): PackageStep => stop(context, updates, id, why);
   if (state === 'failed') return fail(`The installation has failed: ${error}`);
   if (state === 'unavailable') return fail('Its downloaded packages are gone.');
@@ -117,6 +139,8 @@ function followMachine(context: PackageContext, updates: PackageUpdates, id: str
   }
   if (state !== 'booted') return wait;
   if (canary === undefined) return reboot ? wait : write(withMachineUpdated(updates, id));
+  if (reverted !== undefined && reboot === undefined)
+    return fail(`It no longer has the new version of ${shortList(reverted)}.`);
   if (task === undefined && cordon === undefined) return soak(context, updates, canary);
   // A soak needs services, so it begins again after an operator's cordon, drain or reboot.
   const { soak: interrupted, ...rest } = canary;
@@ -136,15 +160,21 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
   }
   const failure =
     begun.bootId === bootId
-      ? (soakFailure(model, canary) ?? soakErrorFailure(model, canary, context.errorCounts(model)))
+      ? (soakFailure(model, updates, canary) ??
+        soakErrorFailure(model, canary, context.errorCounts(model)))
       : 'it has rebooted';
   if (failure !== null) return stop(context, updates, id, `During the soak, ${failure}.`);
   // Without its musterd, the machine reports no crashes.
   if (awaySince !== null) return wait;
   const { unexercised, ...loading } = begun;
   const lacking = (): string[] => [...unexercisedServices(snapshot, updates.group, canary).keys()];
-  const restart = (next: NonNullable<Canary['soak']>): PackageStep =>
+  const restart = ({ endedAt: _endedAt, ...next }: Soak): PackageStep =>
     write({ ...updates, canary: { ...canary, soak: { ...next, since: at } } });
+  const [crash] = unusualCrashes(model, updates, canary);
+  if (crash !== undefined) {
+    const repeatedFor = [...(begun.repeatedFor ?? []), crash.service];
+    return restart({ ...begun, forgiven: [...begun.forgiven, crash.id], repeatedFor });
+  }
   if (unexercised === undefined) {
     const { moves, isComplete } = planSoakLoad(model, updates, canary);
     if (isComplete || at - begun.since >= loadLimitMs)
@@ -155,7 +185,29 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
   if (at < until) return { type: 'wait', until };
   // A service has left the machine meanwhile, as in a failover, and has to be soaked again.
   const isLost = lacking().some((service) => !unexercised.includes(service));
-  return isLost ? restart(loading) : write(withMachineUpdated(updates, id));
+  if (isLost) return restart(loading);
+  return isRecoveringFromCrash(model, canary) ? wait : endSoak(context, updates, canary, begun);
+}
+
+/** Asks the canary for its versions, and releases those that it has had throughout the soak. */
+function endSoak(
+  { snapshot, at }: PackageContext,
+  updates: PackageUpdates,
+  canary: Canary,
+  ended: Soak,
+): PackageStep {
+  const { machine: id } = canary;
+  const { versions = {}, soakEndedAt } = packageReportOf(snapshot, updates, id) ?? {};
+  if (knowsFeature(snapshot.machines.get(id) ?? {}, 'packageChoices')) {
+    if (ended.endedAt === undefined)
+      return write({ ...updates, canary: { ...canary, soak: { ...ended, endedAt: at } } });
+    if (soakEndedAt !== ended.endedAt) return wait;
+  }
+  const kept = Object.entries(canary.packages).filter(
+    ([name, version]) => versions[name] === version,
+  );
+  const passed = { ...canary, packages: Object.fromEntries(kept) };
+  return write(withMachineUpdated({ ...updates, canary: passed }, id));
 }
 
 /** Stops the rollout at a machine, which from now on has to go first. */
@@ -169,7 +221,8 @@ function stop(
   const packages = Object.fromEntries(plan.map(({ name, to }) => [name, to]));
   const task = snapshot.maintenance.get(id)?.task;
   const excused = (task?.type === 'reboot' && task.failedBefore) || [];
-  const { soak: _soak, ...first }: Canary = updates.canary ?? { machine: id, packages, excused };
+  const failed = { machine: id, packages, sources: sourcePackagesOf(plan), excused };
+  const { soak: _soak, ...first }: Canary = updates.canary ?? failed;
   // With several slots, another machine may have failed first.
   const all = first.machine === id ? why : `${first.failure?.why ?? ''} ${id} too: ${why}`;
   const canary = { ...first, failure: { why: all, at } };

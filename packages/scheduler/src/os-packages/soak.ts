@@ -12,13 +12,20 @@ import {
 import type { Canary, PackageUpdates, RequestedMove } from '@muster/core';
 import { describeErrorCounts, errorCheckBounds, exceedsErrorLimit } from '@muster/core/routes';
 import type { ErrorComparison } from '@muster/core/routes';
-import { hasFailedOn, healthStatusOn, hostOfHolder, reportedState } from '../hosts/unit-status.ts';
+import {
+  conditionOn,
+  hasFailedOn,
+  healthStatusOn,
+  hostOfHolder,
+  reportedState,
+} from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import { movingUnits } from '../model/stored-moves.ts';
 import { instancesOf } from '../model/workload.ts';
 import { affinityGroupOf, decideMove } from '../moves/decide-move.ts';
 import { hasDataToKeep, initialMoveFields, moveOrderFor } from '../moves/move-group.ts';
 import { isFailing } from '../reboots/health.ts';
+import { isUsualCrash } from '../reboots/usual-crashes.ts';
 
 /** A canary may always get this many units, however few the other machines have. */
 const minUnitLimit = 10;
@@ -31,22 +38,56 @@ export function crashesOn(model: Model, id: string): string[] {
   });
 }
 
-/** Returns what has gone wrong with a unit on the soaking canary, or null. */
-export function soakFailure(model: Model, canary: Canary): string | null {
-  const { snapshot } = model;
+/** A unit that flaps runs for at most this long on average. */
+const flappingRunMs = 120_000;
+
+function isJudged(model: Model, canary: Canary, name: string): boolean {
+  return !isExcused(canary, name) && !isBeingDeployed(model, name, canary.machine);
+}
+
+/** Returns the crashes on the canary that are neither forgiven nor usual for their service. */
+export function unusualCrashes(model: Model, updates: PackageUpdates, canary: Canary) {
   const { machine, soak } = canary;
+  return [...(model.hosts.get(machine)?.placed.keys() ?? [])].sort().flatMap((name) => {
+    const crash = reportedState(model, name, machine)?.crash;
+    if (crash === undefined || crash.result === 'success' || !isJudged(model, canary, name))
+      return [];
+    const [id, service] = [crash.invocationId ?? name, templateOrName(name)];
+    if (soak?.forgiven.includes(id) || isUsualCrash(updates, name, crash.ranMs)) return [];
+    const isIsolated = crash.upMs > 0 && soak?.repeatedFor?.includes(service) !== true;
+    return { id, service, isIsolated, why: `${name}: ${describeCrash(name, crash)}` };
+  });
+}
+
+/** Whether a unit on the canary has crashed and has yet to show that it can start again. */
+export function isRecoveringFromCrash(model: Model, canary: Canary): boolean {
+  const { machine } = canary;
+  return [...(model.hosts.get(machine)?.placed.keys() ?? [])].some((name) => {
+    const { result = 'success' } = reportedState(model, name, machine)?.crash ?? {};
+    const condition = conditionOn(model, name, machine);
+    const isDown = condition === 'restarting' || condition === 'starting';
+    return result !== 'success' && isDown && isJudged(model, canary, name);
+  });
+}
+
+/** Returns what has gone wrong with a unit on the soaking canary, or null. */
+export function soakFailure(model: Model, updates: PackageUpdates, canary: Canary): string | null {
+  const { snapshot } = model;
+  const { machine } = canary;
   const ofHost = snapshot.machines.get(machine)?.system?.failedUnits ?? [];
   const failed = ofHost.find((name) => !isExcused(canary, name));
   if (failed !== undefined) return `${failed} of the host has failed`;
-  const counts = (name: string): boolean =>
-    !isExcused(canary, name) && !isBeingDeployed(model, name, machine);
+  const crash = unusualCrashes(model, updates, canary).find(({ isIsolated }) => !isIsolated);
+  if (crash !== undefined) return crash.why;
+  const counts = (name: string): boolean => isJudged(model, canary, name);
   const names = [...(model.hosts.get(machine)?.placed.keys() ?? [])].filter(counts);
   for (const name of names.sort()) {
-    const crash = reportedState(model, name, machine)?.crash;
-    const isNew = crash !== undefined && !soak?.forgiven.includes(crash.invocationId ?? name);
-    if (isNew && crash.result !== 'success') return `${name}: ${describeCrash(name, crash)}`;
     if (healthStatusOn(model, name, machine) === 'failing') return `${name} fails its check`;
-    if (hasFailedOn(model, name, machine)) return `${name} has failed`;
+    const isFlapping = conditionOn(model, name, machine) === 'flapping';
+    if (isFlapping && isUsualCrash(updates, name, flappingRunMs)) continue;
+    if (!hasFailedOn(model, name, machine)) continue;
+    const last = reportedState(model, name, machine)?.crash;
+    return `${name} has failed${last === undefined ? '' : `: ${describeCrash(name, last)}`}`;
   }
   // The leader may have taken a failed unit back before its state was seen here.
   const moves = movesUnderWay(snapshot.moves).filter(({ to }) => to === machine);

@@ -7,7 +7,7 @@ import {
   unsoakedVersions,
   updateGroupOf,
 } from '@muster/core';
-import type { ClusterSnapshot, Machine, PackageUpdates } from '@muster/core';
+import type { ClusterSnapshot, Machine, PackageChange, PackageUpdates } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import type { Reboot } from './context.ts';
 import { isFailing } from './health.ts';
@@ -81,7 +81,12 @@ export function withPermission(
   const excused = updates.canary?.excused ?? [
     ...new Set([...(task.failedBefore ?? []), ...failingServices(model)]),
   ];
-  return { ...next, canary: { machine: id, packages, excused } };
+  const sources = { ...updates.canary?.sources, ...sourcePackagesOf(report?.plan ?? []) };
+  return { ...next, canary: { machine: id, packages, sources, excused } };
+}
+
+export function sourcePackagesOf(plan: readonly PackageChange[]): Record<string, string> {
+  return Object.fromEntries(plan.flatMap(({ name, source }) => (source ? [[name, source]] : [])));
 }
 
 /** Returns the templates and units that fail wherever they are. */

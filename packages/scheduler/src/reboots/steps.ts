@@ -17,6 +17,7 @@ import { osUpdateBlocker, rebootStartBlocker } from './may-begin.ts';
 import { hasBegun, withPermission } from './package-rules.ts';
 import { pauseJobsForReboot } from './pause-jobs.ts';
 import { forecastDrain, unitRebootBlocker } from './staying-units.ts';
+import { withUsualCrashes } from './usual-crashes.ts';
 
 /** An OS update that has not rebooted its machine within this time yields to the next machine. */
 const giveUpMs = 3_600_000;
@@ -171,7 +172,7 @@ function permitInstallation({ model, at }: RebootContext, reboot: Reboot): Reboo
   const updates = awaitedInstallation(model.snapshot, reboot.id);
   const { isUpdate, ...task } = reboot.task;
   if (updates === undefined || isUpdate !== true) return null;
-  const packages = withPermission(model, updates, reboot);
+  const packages = withPermission(model, withUsualCrashes(model.snapshot, updates, at), reboot);
   return { next: { ...task, since: at }, packages, why: 'it may install its packages' };
 }
 

@@ -2,13 +2,18 @@
 # The script of muster-freeze.service and muster-install.service. It must not be a child of musterd,
 # because muster's own package restarts musterd, which would kill dpkg.
 # Arguments: the step; the id of the freeze; the step's argument; the directory of the copy; the
-# directory of the logs.
+# directory of the logs; further arguments of the freeze, whose functions are in freeze.sh.
 #
 # It keeps a private copy of apt's sources, lists and cache, so that an installation needs no
 # network and gets the frozen versions even if the archive has dropped them. Its results are these
 # files beside that copy:
 # - frozen: the id of the freeze, once "plan" and "kept-back" are complete.
 # - plan: lines of NAME OLD NEW ORIGIN. OLD is "-" for a new package.
+# - kept-back: lines of NAME ORIGIN, for the updates that are not in the plan.
+# - source-packages: lines of NAME SOURCE, for the packages of the plan where these differ.
+# - preferences: the pins with which the plan was made.
+# - download-errors: apt's output, if the freeze went on without a source or a package.
+# - grub-needs-disk: GRUB is left out, because its update would fail.
 # - versions: what was installed at the freeze, or after the installation.
 # - begun: dpkg may have run.
 # - installed: the boot id in which dpkg has succeeded.
@@ -53,21 +58,40 @@ write_result() {
   mv "$file.new" "$file"
 }
 
-apt_get() {
-  apt-get -q -y \
+# Puts the pins on stdin before those of the system, because the first pin that matches decides.
+write_preferences() {
+  local file
+  eval "$(apt-config shell file Dir::Etc::Preferences/f)"
+  cat >preferences
+  [ ! -e "$file" ] || cat "$file" >>preferences
+}
+
+# Runs apt-get or apt-cache on the private copy.
+private_apt() {
+  local program="$1"
+  shift
+  "$program" \
     -o Dir::State::Lists="$DIRECTORY/lists" \
     -o Dir::Cache::Archives="$DIRECTORY/archives" \
     -o Dir::Cache::PkgCache= \
     -o Dir::Cache::SrcPkgCache= \
     -o Dir::Etc::SourceList="$DIRECTORY/sources.list" \
     -o Dir::Etc::SourceParts="$DIRECTORY/sources.list.d" \
+    -o Dir::Etc::Preferences="$DIRECTORY/preferences" \
     -o APT::Get::Never-Include-Phased-Updates=true \
+    "$@" 3>&-
+}
+
+# apt 3.1 has changed its default solver. Naming one gives the same plan with each version.
+apt_get() {
+  private_apt apt-get -q -y \
+    -o APT::Solver=internal \
     -o APT::Get::AutomaticRemove=false \
     -o DPkg::Lock::Timeout=600 \
     -o Dpkg::Use-Pty=0 \
     -o Dpkg::Options::=--force-confdef \
     -o Dpkg::Options::=--force-confold \
-    "$@" 3>&-
+    "$@"
 }
 
 # This is for commands that change only the private copy. An interrupted dpkg does not hinder them.
@@ -102,69 +126,6 @@ list_versions() {
       print $2 ":" $3, $4
     }
   '
-}
-
-copy_sources() {
-  local list parts
-  eval "$(apt-config shell list Dir::Etc::SourceList/f parts Dir::Etc::SourceParts/d)"
-  if [ -e "$list" ]; then
-    cp -L "$list" sources.list
-  fi
-  if [ -e "$parts" ]; then
-    cp -rL "$parts" sources.list.d
-  else
-    mkdir sources.list.d
-  fi
-  # apt would leave the packages of a file: source where they are, so that they were not frozen.
-  find . -path './sources.list*' -type f -exec sed -i -E 's,([[:space:]])file:/,\1copy:/,g' {} +
-}
-
-has_security_source() {
-  [ -n "$(find lists -maxdepth 1 -name '*-security*Release')" ]
-}
-
-# Writes the files "wanted" and "kept-back". Takes a pattern for ORIGIN, and options for apt-get.
-select_updates() {
-  local origin="$1"
-  shift
-  simulate "$@" --fix-broken upgrade --with-new-pkgs >all
-  awk -v origin="$origin" '$4 ~ origin' all >wanted
-  simulate "$@" --fix-broken --ignore-hold --allow-change-held-packages dist-upgrade >all || : >all
-  awk -v origin="$origin" '
-    FILENAME == "wanted" { wanted[$1]; next }
-    $4 ~ origin && $2 != "-" && !($1 in wanted) { print $1, $4 }
-  ' wanted all >kept-back
-}
-
-# Takes "all" or "security".
-step_freeze() {
-  local scope="$1"
-  rm -rf frozen begun installed sources.list sources.list.d
-  create_once failing
-  command -v apt-get >/dev/null || fail 'this system has no apt'
-  copy_sources
-  apt_get_unlocked --error-on=any update
-  apt_get_unlocked autoclean
-  if [ "$scope" = all ]; then
-    select_updates .
-  else
-    has_security_source || fail 'install=security needs a source whose suite ends in -security'
-    # Without the preference, a later version from another source would hide a security update.
-    select_updates security -t '/-security$/'
-  fi
-  # shellcheck disable=SC2046 # Each package becomes an argument.
-  set -- install --only-upgrade --no-remove --fix-broken $(plan_to_arguments <wanted)
-  apt_get_unlocked --download-only "$@"
-  simulate "$@" >plan
-  list_versions >versions
-  if grep -q ' security$' plan kept-back; then
-    create_once security
-  else
-    rm -f security
-  fi
-  write_result frozen "$FREEZE_ID"
-  rm failing
-  sync -f .
 }
 
 package_state() {
@@ -221,6 +182,8 @@ assert_all_installed() {
 step_install() {
   local boot_id="$1"
   [ "$(cat frozen)" = "$FREEZE_ID" ] || fail 'the packages of this freeze are gone'
+  # A freeze of muster 0.4.0 has no pins of its own.
+  [ -e preferences ] || write_preferences </dev/null
   touch begun
   sync -f .
   # apt refuses to work after an interrupted dpkg. What this cannot configure, apt replaces below.
@@ -239,8 +202,9 @@ step_install() {
   sync -f .
 }
 
+shift 5
 case $STEP in
-  freeze) run_logged step_freeze "$ARGUMENT" ;;
+  freeze) run_logged step_freeze "$ARGUMENT" "$@" ;;
   install) run_logged step_install "$ARGUMENT" ;;
   *) fail "unknown step: $STEP" ;;
 esac

@@ -1,12 +1,19 @@
 import { existsSync } from 'node:fs';
 import { mkdir, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { InstallScope, PackageChange, PackageReport } from '@muster/core';
+import type { InstallScope, PackageChange, PackageReport, PackageUpdates } from '@muster/core';
 import { readFileIfPresent } from '@muster/host';
 import type { Environment } from '@muster/host';
 import { runProgram } from '@muster/systemd';
-import { toShortLine } from '../short-line.ts';
+import {
+  describeDownloadErrors,
+  describeFreezeFailure,
+  describeInstallFailure,
+} from './apt-errors.ts';
 import aptScript from './apt.sh';
+import freezeFunctions from './freeze.sh';
+
+type Choices = Pick<PackageUpdates, 'skipped' | 'release'>;
 
 /** A machine's package manager. Its work goes on while musterd restarts. */
 export interface PackageManager {
@@ -17,7 +24,7 @@ export interface PackageManager {
    */
   report(frozenAt: number, watched: readonly string[]): Promise<PackageReport | null>;
   /** Starts to download the updates. */
-  freeze(frozenAt: number, scope: InstallScope): Promise<void>;
+  freeze(frozenAt: number, scope: InstallScope, choices: Choices): Promise<void>;
   /** Starts to install the downloaded updates. */
   install(frozenAt: number): Promise<void>;
   isInstalling(): Promise<boolean>;
@@ -47,8 +54,10 @@ export class Apt implements PackageManager {
     this.#options = { ...places, ...options };
   }
 
-  freeze(frozenAt: number, scope: InstallScope): Promise<void> {
-    return this.#start('freeze', frozenAt, scope);
+  freeze(frozenAt: number, scope: InstallScope, choices: Choices): Promise<void> {
+    const { release = '-', skipped = [] } = choices;
+    const skips = skipped.map(({ source, version }) => `${source}=${version}`);
+    return this.#start('freeze', frozenAt, scope, [release, ...skips]);
   }
 
   install(frozenAt: number): Promise<void> {
@@ -70,19 +79,52 @@ export class Apt implements PackageManager {
       const error = await this.#errorOf('freeze', frozenAt);
       return error === null ? null : { ...empty, state: 'unavailable', error };
     }
-    const rows = async (name: string): Promise<string[][]> =>
-      ((await this.#read(name)) ?? '')
-        .split('\n')
-        .flatMap((line) => (line ? [line.split(' ')] : []));
-    const versions = watched.length === 0 ? [] : await rows('versions');
-    const known = versions.filter(([name = '', version]) => version && watched.includes(name));
+    const sources = new Map(
+      (await this.#rows('source-packages')).map(([name, source]) => [name, source]),
+    );
+    const errors = await this.#read('download-errors');
     return {
       ...common,
       ...(running.install ? { state: 'installing' } : await this.#installation(frozenAt)),
-      plan: (await rows('plan')).map(toChange),
-      keptBack: (await rows('kept-back')).map(([name = '']) => name),
-      ...(known.length > 0 && { versions: Object.fromEntries(known) }),
+      plan: (await this.#rows('plan')).map((row) => toChange(row, sources)),
+      keptBack: (await this.#rows('kept-back')).map(([name = '']) => name),
+      ...(errors !== null && { sourceError: describeDownloadErrors(errors) }),
+      ...((await this.#read('grub-needs-disk')) !== null && { grubNeedsDisk: true }),
+      ...(watched.length > 0 && !running.install && (await this.#installedVersions(watched))),
     };
+  }
+
+  /** Asks dpkg, because somebody may have changed the packages since the installation. */
+  async #installedVersions(
+    watched: readonly string[],
+  ): Promise<Pick<PackageReport, 'versions' | 'reverted'>> {
+    const format = '${db:Status-Status} ${Package} ${Architecture} ${Version}\\n';
+    const rows = toRows(await this.#run(['dpkg-query', '-W', '-f', format]));
+    const versions = new Map<string, string>();
+    for (const [status, name = '', architecture, version = ''] of rows) {
+      if (status === 'config-files' || status === 'not-installed') continue;
+      for (const key of [name, `${name}:${architecture}`])
+        if (watched.includes(key)) versions.set(key, version);
+    }
+    const recorded = new Map(
+      (await this.#rows('versions')).map(([name, version]) => [name, version]),
+    );
+    const reverted: string[] = [];
+    for (const name of watched)
+      if (await this.#isOlder(versions.get(name) ?? '', recorded.get(name) ?? ''))
+        reverted.push(name);
+    return {
+      ...(versions.size > 0 && { versions: Object.fromEntries(versions) }),
+      ...(reverted.length > 0 && { reverted }),
+    };
+  }
+
+  /** The empty version is older than all others. */
+  async #isOlder(version: string, other: string): Promise<boolean> {
+    if (version === other) return false;
+    const command = ['dpkg', '--compare-versions', version, 'ge', other];
+    const { status } = await runProgram(command, { env: this.#options.env, timeoutMs: 30_000 });
+    return status !== 0;
   }
 
   async #installation(frozenAt: number): Promise<Pick<PackageReport, 'state' | 'error'>> {
@@ -118,10 +160,11 @@ export class Apt implements PackageManager {
   async #errorOf(verb: Verb, frozenAt: number): Promise<string | null> {
     const log = await readFileIfPresent(join(this.#options.logs, `${verb}-${frozenAt}.log`));
     if (log === null) return null;
-    // dpkg gives the reason in the line after the name of the package.
-    const errors = log.match(/^dpkg: (?:unrecoverable fatal )?error.*\n .*|^E: .*/gm);
-    const last = log.trim().split('\n').at(-1);
-    return toShortLine(errors?.[0] ?? `it was interrupted after: ${last}`, 500);
+    return verb === 'freeze' ? describeFreezeFailure(log) : describeInstallFailure(log);
+  }
+
+  async #rows(name: string): Promise<string[][]> {
+    return toRows((await this.#read(name)) ?? '');
   }
 
   #read(name: string): Promise<string | null> {
@@ -137,15 +180,20 @@ export class Apt implements PackageManager {
     return { freeze, install };
   }
 
-  async #start(verb: Verb, frozenAt: number, argument: string): Promise<void> {
+  async #start(
+    verb: Verb,
+    frozenAt: number,
+    argument: string,
+    more: readonly string[] = [],
+  ): Promise<void> {
     const { directory, logs } = this.#options;
     const script = join(logs, `${verb}.sh`);
     // The logs can have the addresses of private sources.
     await mkdir(logs, { recursive: true, mode: 0o700 });
-    await writeFile(script, aptScript);
+    await writeFile(script, `${freezeFunctions}\n${aptScript}`);
     const unit = [`--unit=muster-${verb}`, `--description=muster: ${verb} package updates`];
     const command = ['/bin/sh', script, verb, String(frozenAt), argument, directory, logs];
-    await this.#run(['systemd-run', '--quiet', '--collect', ...unit, '--', ...command]);
+    await this.#run(['systemd-run', '--quiet', '--collect', ...unit, '--', ...command, ...more]);
   }
 
   async #run(command: readonly string[]): Promise<string> {
@@ -156,9 +204,20 @@ export class Apt implements PackageManager {
   }
 }
 
-function toChange([name = '', from = '-', to = '', origin]: readonly string[]): PackageChange {
+function toRows(text: string): string[][] {
+  return text.split('\n').flatMap((line) => (line ? [line.split(' ')] : []));
+}
+
+function toChange(
+  [name = '', from = '-', to = '', origin]: readonly string[],
+  sources: ReadonlyMap<string | undefined, string | undefined>,
+): PackageChange {
+  // The name of a package for another architecture ends in that architecture.
+  const plainName = name.replace(/:.*/, '');
+  const source = sources.get(plainName) ?? plainName;
   return {
     name,
+    ...(source !== name && { source }),
     ...(from !== '-' && { from }),
     to,
     ...(origin === 'security' && { isSecurity: true }),

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
-import { messageOf, parseTimeSpan, parseUpdateWindow } from '@muster/core';
-import type { PackageAction, UpdateGroupPatch } from '@muster/protocol';
+import { messageOf, parseTimeSpan, parseUpdateWindow, updatesCommand } from '@muster/core';
+import type { PackageAction, PackageSkipRequest, UpdateGroupPatch } from '@muster/protocol';
 import { UsageError } from '../../args/errors.ts';
 import { assertFreshResponse } from '../../connection/api-errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
@@ -8,7 +8,12 @@ import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 import type { Terminal } from '../../output/terminal.ts';
 import { downtimeLines } from '../../updates/downtime-lines.ts';
-import { updateGroupLines, osUpdateStatusLines } from '../../updates/update-lines.ts';
+import { listSkippedVersions } from '../../updates/package-lines.ts';
+import {
+  hostnameLookup,
+  updateGroupLines,
+  osUpdateStatusLines,
+} from '../../updates/update-lines.ts';
 
 const switches = [
   [
@@ -37,6 +42,13 @@ const packageActions = {
   },
 } as const;
 
+const skipActions = [
+  ['skip', 'leave the pending version of a source package out on all machines'],
+  ['unskip', 'allow the skipped versions of a source package again'],
+] as const;
+
+type SkipOptions = OutputOptions & { readonly group: string };
+
 const groupHelp = 'the machines with this value of the metadata update-group';
 
 export function defineOsUpdatesVerb(updates: Command, context: CommandContext): void {
@@ -57,7 +69,7 @@ export function defineOsUpdatesVerb(updates: Command, context: CommandContext): 
     .usage('[options] [group] <key=value...>')
     .argument(
       '<key=value...>',
-      'install=, soak=, slots=, zone=, window= or settle=; a group may come before them',
+      'install=, soak=, release=, slots=, zone=, window= or settle=; a group may come before them',
     )
     .addOption(textFormatOption())
     .action((words: string[], options: OutputOptions) =>
@@ -79,6 +91,43 @@ export function defineOsUpdatesVerb(updates: Command, context: CommandContext): 
       (group: string, options: OutputOptions) => act(context, options, { group, action }),
     );
   }
+  for (const [action, description] of skipActions) {
+    updates
+      .command(action)
+      .description(description)
+      .argument('<package...>', 'a package that "updates" lists')
+      .option('--group <group>', groupHelp, 'default')
+      .addOption(textFormatOption())
+      .action((packages: string[], options: SkipOptions) =>
+        skip(context, options, { action, packages }),
+      );
+  }
+}
+
+async function skip(
+  { connect, terminal }: CommandContext,
+  { output, group }: SkipOptions,
+  request: PackageSkipRequest,
+): Promise<void> {
+  const client = connect();
+  const body = await client.skipPackages(group, request);
+  if (output !== 'text') return printData(terminal, output, body);
+  const list = listSkippedVersions(body.versions);
+  terminal.print(
+    request.action === 'skip'
+      ? `The group ${group} skips ${list}. Later versions are installed as usual.`
+      : `The group ${group} no longer skips ${list}.`,
+  );
+  const all = await readAdvice(terminal, client.updates(body.revision));
+  if (all === null) return;
+  const names = body.installedOn.map(hostnameLookup(all)).join(', ');
+  if (names !== '')
+    terminal.print(
+      `This does not take it back from ${names}. If it does harm, install the old version there.`,
+    );
+  const { stage } = all.packageRollouts?.find((each) => each.group === group) ?? {};
+  const how = stage === 'stopped' || stage === 'abandoned' ? 'the rollout' : 'without the window';
+  terminal.print(`To continue ${how}: ${updatesCommand('start', group)}`);
 }
 
 async function act(
@@ -163,6 +212,8 @@ function readSetting(pair: string): UpdateGroupPatch {
         ? { slots }
         : refuse(`it has to be a number from 1 to ${maxSlots}`);
     }
+    case 'release':
+      return { release: value === '' ? null : value };
     case 'zone':
       return { zone: value === '' ? null : value };
     case 'window': {
@@ -185,7 +236,7 @@ function readSetting(pair: string): UpdateGroupPatch {
     }
     default:
       return refuse(
-        'the settings are install=, soak=, slots=, zone=, window= and settle=; a value with blanks needs quotes',
+        'the settings are install=, soak=, release=, slots=, zone=, window= and settle=; a value with blanks needs quotes',
       );
   }
 }

@@ -1,0 +1,39 @@
+import { templateOrName } from '@muster/core';
+import type { ClusterSnapshot, PackageUpdates, UsualCrash } from '@muster/core';
+
+/** Moves and reboots erase a crash from its unit's state, so the record keeps it for this long. */
+const rememberMs = 30 * 86_400_000;
+const maxServices = 200;
+/** A service may crash this many times sooner than before, without the packages being blamed. */
+const tolerance = 4;
+
+/** Returns the record with the crashes that units report now, except for those on the canary. */
+export function withUsualCrashes(
+  snapshot: ClusterSnapshot,
+  { usualCrashes: earlier = [], ...updates }: PackageUpdates,
+  at: number,
+): PackageUpdates {
+  const seen = new Map<string, UsualCrash>();
+  for (const copies of snapshot.states.values()) {
+    for (const { unit, machine, crash, since } of copies.values()) {
+      if (crash === undefined || crash.result === 'success' || crash.upMs === 0) continue;
+      if (machine === updates.canary?.machine) continue;
+      const service = templateOrName(unit);
+      // One early crash before a long run does not mean that the service crashes often.
+      const afterMs = Math.round(Math.max(crash.ranMs, at - (since ?? at)));
+      if (afterMs < (seen.get(service)?.afterMs ?? Infinity))
+        seen.set(service, { service, afterMs, seenAt: at });
+    }
+  }
+  const kept = earlier.filter(
+    ({ service, seenAt }) => !seen.has(service) && at - seenAt < rememberMs,
+  );
+  const usualCrashes = [...seen.values(), ...kept].slice(0, maxServices);
+  return usualCrashes.length === 0 ? updates : { ...updates, usualCrashes };
+}
+
+/** Whether a crash after this run time is no worse than what the unit did on the old packages. */
+export function isUsualCrash(updates: PackageUpdates, unit: string, ranMs: number): boolean {
+  const usual = updates.usualCrashes?.find(({ service }) => service === templateOrName(unit));
+  return usual !== undefined && ranMs * tolerance >= usual.afterMs;
+}
