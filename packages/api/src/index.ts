@@ -39,6 +39,7 @@ export type {
 } from './http/context.ts';
 export type { MachineInOutage } from './http/peers.ts';
 export { actOnPackageRollout } from './updates/write-packages.ts';
+export { writePackageSkips } from './updates/write-skips.ts';
 export type { DataMachines } from './data/machines.ts';
 export { cancelDataOperation, requestDataOperation } from './data/request-operation.ts';
 export { runDataOperations } from './data/run-operations.ts';

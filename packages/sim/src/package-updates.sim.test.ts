@@ -27,6 +27,19 @@ const untilInstalling = (): Promise<void> =>
 const closedWindow = (): string =>
   `${new Date(cluster.clock.now() + 12 * 3_600_000).toISOString().slice(11, 16)}/1h`;
 
+const untilSoaking = (): Promise<void> =>
+  cluster.until(async () => (await cluster.rollout())?.canary?.soakEndsAt != null);
+
+/** Lets the first machine's service crash after each of these times. */
+async function crashAfter(...times: number[]): Promise<void> {
+  for (const ms of times) {
+    await cluster.run(ms);
+    const [unit] = await cluster.machine(1).up();
+    if (unit !== undefined) cluster.machine(1).systemd.exit(unit, 1);
+  }
+  await cluster.run(2000);
+}
+
 async function problems(): Promise<string[]> {
   const nothing = {
     copies: [],
@@ -195,8 +208,7 @@ test('accept lets the others follow, and gives the canary its units again', asyn
   await begin('2');
   await turnOn();
   await cluster.until(async () => (await cluster.rollout())?.canary?.soakEndsAt != null);
-  const [unit = ''] = await cluster.machine(1).up();
-  cluster.machine(1).systemd.exit(unit, 1);
+  await crashAfter(1000, 30_000);
   await cluster.untilStage('stopped');
   await cluster.act('accept');
   await cluster.untilStage('done');
@@ -273,6 +285,95 @@ test('a single machine updates, and goes on taking units after a failure', async
   await cluster.act('start');
   await cluster.untilStage('done');
   expect([cluster.having('3'), await cluster.machine(1).up()]).toEqual([['m1'], ['app@1.service']]);
+});
+
+test('one crash makes the soak begin again, also across a new leader', async () => {
+  await begin('2');
+  await turnOn();
+  await untilSoaking();
+  await crashAfter(40_000);
+  await cluster.changeLeader();
+  await cluster.run(minuteMs);
+  expect(await cluster.rollout()).toMatchObject({
+    stage: 'soaking',
+    canary: { repeatedFor: ['app@.service'] },
+  });
+  await cluster.untilStage('done');
+});
+
+test.each([
+  [70_000, 'done'],
+  [10_000, 'stopped'],
+])(
+  'if a service crashed after 70 s before, and now after each %d ms, the rollout is %s',
+  async (ms, stage) => {
+    await begin('2');
+    await crashAfter(70_000);
+    await turnOn({ soakMs: 8 * minuteMs });
+    await untilSoaking();
+    await crashAfter(...Array<number>(ms > minuteMs ? 6 : 30).fill(ms));
+    await cluster.untilStage('done', 'stopped');
+    expect((await cluster.rollout())?.stage).toBe(stage);
+  },
+);
+
+test.each([
+  ['1', { stage: 'stopped', canary: { machine: 'm1' } }],
+  ['3', { canary: { machine: 'm2', packages: { app: '2' } } }],
+])(
+  'a soak does not count if the canary gets version %s by hand just before its end',
+  async (version, expected) => {
+    await begin('2');
+    await turnOn({ soakMs: 30_000 });
+    await untilSoaking();
+    await cluster.run(25_000);
+    cluster.host('m1').apt.installed.set('app', version);
+    await cluster.run(minuteMs);
+    expect(await cluster.rollout()).toMatchObject(expected);
+  },
+);
+
+test('a version that is skipped during its soak reaches no other machine, but the rest does', async () => {
+  await begin('2');
+  for (const { apt } of cluster.hosts) apt.installed.set('other', '1');
+  cluster.archive.set('other', '2');
+  await turnOn();
+  await untilSoaking();
+  await expect(cluster.skip('ap')).rejects.toThrow('no pending update');
+  expect(await cluster.skip('app')).toMatchObject({
+    versions: [{ source: 'app', version: '2' }],
+    installedOn: ['m1'],
+  });
+  await cluster.changeLeader();
+  await cluster.untilStage('done');
+  expect([cluster.having('2'), cluster.having('2', 'other').length]).toEqual([['m1'], 3]);
+  await cluster.skip('app', 'unskip');
+  await cluster.until(() => cluster.having('2').length === 3);
+});
+
+test('after a failure, skip and start go on without the version, and a later one flows', async () => {
+  await begin('2-crashing');
+  await turnOn();
+  await cluster.untilStage('stopped');
+  await cluster.skip('app');
+  cluster.host('m1').apt.installed.set('app', '1');
+  await cluster.act('start');
+  await cluster.untilStage('done');
+  expect(cluster.having('1')).toHaveLength(3);
+  cluster.archive.set('app', '3');
+  await cluster.act('start');
+  await cluster.until(() => cluster.having('3').length === 3);
+});
+
+test('start freezes again for a pending machine that has lost its downloads', async () => {
+  await begin('2');
+  await turnOn();
+  await untilSoaking();
+  cluster.host('m3').apt.loseDownloads();
+  await cluster.until(async () => (await cluster.rollout())?.pending.join() === 'm3');
+  await cluster.act('start');
+  await cluster.untilStage('done');
+  expect(cluster.having('2')).toHaveLength(3);
 });
 
 async function withFaults(seed: number): Promise<void> {

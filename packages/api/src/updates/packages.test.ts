@@ -30,6 +30,8 @@ async function report(more: Partial<PackageReport>): Promise<void> {
 test.each([
   ['needs apt', { system: { rebootNeed: 'no' } }, { install: 'all' }],
   ['too old', { system, recordVersion: 15 }, { install: 'all' }],
+  ['too old', { system, recordVersion: 21 }, { install: 'all', release: 'forky' }],
+  ['needs install=all', { system }, { install: 'security', release: 'forky' }],
   ['needs install=', { system }, { soakMs: 1000 }],
 ] as const)('settings are refused with "%s", and nothing is stored', async (why, facts, patch) => {
   made.setMachine(1, facts);
@@ -51,6 +53,27 @@ test('other settings leave install= alone, and off removes it', async () => {
   await client.setUpdates('default', null);
   expect(await read('/v1/updates')).not.toHaveProperty('packageRollouts');
   await expect(client.actOnPackages('default', 'start')).rejects.toThrow('installs no packages');
+});
+
+test('install=off keeps the other settings of packages', async () => {
+  const settings = { install: 'all', soakMs: 5000, release: 'forky' } as const;
+  await client.setUpdates('default', settings);
+  await client.setUpdates('default', { install: null });
+  expect(await read('/v1/updates')).not.toHaveProperty('packageRollouts');
+  await client.setUpdates('default', { install: 'all' });
+  expect((await read('/v1/updates')).packageRollouts).toMatchObject([settings]);
+});
+
+test('a source that was left out is shown, and becomes a problem after a day', async () => {
+  await client.setUpdates('default', { install: 'all' });
+  await report({ sourceError: 'vendor: 404', failingSince: daysAgo(2) });
+  expect((await read('/v1/updates')).machines[1]).toMatchObject({
+    state: 'unknown',
+    packages: { sourceError: 'vendor: 404' },
+  });
+  expect((await read('/v1/causes')).causes).toMatchObject([
+    { code: 'apt-failing', why: 'vendor: 404' },
+  ]);
 });
 
 test('a machine whose download has failed does not count as current', async () => {

@@ -56,6 +56,7 @@ const valueSources: Readonly<Record<string, CompletionSource>> = {
   'list-machines --state': words(['present', 'cordoned', 'away', 'absent']),
   'list-unit-files --state': words(desiredStates),
   'list-units --state': words(commonUnitStates),
+  '--group': updateGroups,
   '--cluster': logins,
   '--directory': 'file',
   '--save': 'file',
@@ -122,10 +123,14 @@ export const operandCompletionSources: Readonly<
   restore: [['file']],
   'set-address': [[]],
   accept: [[keptUnits]],
-  'updates set': [[words(['slots=', 'zone=', 'window=', 'settle=', 'install=', 'soak='])]],
+  'updates set': [
+    [words(['slots=', 'zone=', 'window=', 'settle=', 'install=', 'soak=', 'release='])],
+  ],
   'updates start': [[updateGroups]],
   'updates accept': [[updateGroups]],
   'updates abandon': [[updateGroups]],
+  'updates skip': [[pendingPackages]],
+  'updates unskip': [[skippedPackages]],
   'updates pause': [[updateGroups]],
   'updates resume': [[updateGroups]],
   'updates off': [[updateGroups]],
@@ -202,6 +207,21 @@ async function instances({ connect }: CompletionRequest): Promise<readonly Compl
 function unitCandidate({ name, desiredState, isGlobal }: UnitBody): Completion {
   if (parseUnitName(name).isTemplate) return { value: name, about: 'template' };
   return { value: name, about: isGlobal ? `${desiredState}, global` : desiredState };
+}
+
+async function pendingPackages({ connect }: CompletionRequest): Promise<readonly Completion[]> {
+  const changes = (await connect().updates()).machines.flatMap(
+    ({ packages }) => packages?.changes ?? [],
+  );
+  const versions = new Map(changes.map(({ name, source = name, to }) => [source, to]));
+  return [...versions].map(([value, about]) => ({ value, about }));
+}
+
+async function skippedPackages({ connect }: CompletionRequest): Promise<readonly Completion[]> {
+  const { packageRollouts = [] } = await connect().updates();
+  const all = packageRollouts.flatMap(({ skipped = [] }) => skipped);
+  const versions = new Map(all.map(({ source, version }) => [source, version]));
+  return [...versions].map(([value, about]) => ({ value, about }));
 }
 
 async function updateGroups({ connect }: CompletionRequest): Promise<readonly Completion[]> {

@@ -207,7 +207,7 @@ export const machineHelp = {
   },
   'updates set': {
     details:
-      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 1h). slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes zone or window.',
+      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 1h). release is the codename of the next release of the system, and confirms the upgrade to it. slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes release, zone or window.',
     examples: [
       ['updates set slots=1', 'reboots one machine after the other, at any time'],
       ['updates set install=all soak=12h window=02:00/4h', 'also installs packages, at night'],
@@ -228,6 +228,14 @@ export const machineHelp = {
   'updates abandon': {
     examples: [['updates abandon', 'keeps a bad update from the other machines']],
   },
+  'updates skip': {
+    details:
+      'All packages of the same source package are left out, and so are the updates that need them. Later versions are installed as usual. A machine that has the version already keeps it. A skipped security update still becomes overdue.',
+    examples: [
+      ['updates skip openssl', 'installs the other updates without this version of OpenSSL'],
+    ],
+  },
+  'updates unskip': { examples: [['updates unskip openssl', 'lets the next rollout install it']] },
   'updates off': { examples: [['updates off', 'turns automatic updates off']] },
   machine: {
     examples: [['machine forget 1a2b3c4d', 'removes the records of a machine that is gone']],

@@ -15,7 +15,8 @@ test('a soak shows its packages, its end, when the others follow, and what it le
   const times = { soakEndsAt: 3 * hourMs, othersFollowAt: 25 * hourMs };
   const canary = {
     machine: 'a',
-    packages: { libc6: '2' },
+    packages: { libc6: '2', locales: '2' },
+    sources: { libc6: 'glibc', locales: 'glibc' },
     notExercised: ['db.service'],
     failure: null,
   };
@@ -31,7 +32,7 @@ test('a soak shows its packages, its end, when the others follow, and what it le
   const lines = packageLines(body, { nameOf: (id) => id, now: hourMs });
   expect(lines.slice(1, 6)).toEqual([
     'Packages of the group default: install=all soak=2h, frozen 1h ago',
-    'a soaks libc6 2 for another 2h.',
+    'a soaks glibc 2 for another 2h.',
     'The other machines follow in 1d.',
     'The soak does not exercise db.service.',
     'Left out (held, skipped, unavailable or in conflict): held',

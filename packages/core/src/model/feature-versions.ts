@@ -31,6 +31,7 @@ const firstVersions = {
   atomic: 16,
   forgetRuns: 16,
   packages: 17,
+  packageChoices: 22,
   firewall: 18,
   routeReuse: 19,
   errorLimit: 19,

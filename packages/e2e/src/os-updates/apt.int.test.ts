@@ -112,7 +112,7 @@ beforeEach(async () => {
     APT_CONFIG: join(base, 'apt.conf'),
     DPKG_ROOT: root,
     DPKG_ADMINDIR: join(root, 'var/lib/dpkg'),
-    DPKG_FORCE: 'not-root,script-chrootless',
+    DPKG_FORCE: 'not-root,script-chrootless,downgrade',
   };
   if ((await installed()) !== '') throw new Error('dpkg sees the packages of this computer');
 });
@@ -245,7 +245,7 @@ test('a dead source is left out and reported, and no other source replaces its p
   expect(await freeze()).toMatchObject({
     plan: [{ name: 'app' }],
     keptBack: ['vendor'],
-    sourceError: expect.stringMatching(/stable\/ Release: 404/),
+    sourceError: expect.stringMatching(/stable\/ Packages: 404/),
     failingSince: expect.any(Number),
   });
   await install();

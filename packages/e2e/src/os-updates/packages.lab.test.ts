@@ -1,4 +1,4 @@
-// lab: 220 s
+// lab: 250 s
 // needs: root:bare-trixie deb
 import { Cluster } from '@muster/lab/cluster';
 import { AptRepository } from '@muster/lab/fixtures/apt-repository';
@@ -143,6 +143,18 @@ test('the fixed package reaches all machines, and a version that comes meanwhile
   expect(await musterctl('events --type packages-changed')).toContain(
     'app 3 may go to the other machines',
   );
+});
+
+test('a skipped version is left out on all machines', async () => {
+  await repository.publish('app', '4', { files: working, control: 'Source: suite' });
+  await musterctl('updates set install=off');
+  expect(await musterctl('updates set install=all')).toContain('soak=2s');
+  await untilStage('waiting');
+  expect(await musterctl('updates skip app')).toContain('skips suite 4');
+  await untilStage('done');
+  expect(await musterctl('updates')).toMatch(/^Skipped: suite 4\nLeft out .*: app$/m);
+  expect(await musterctl('updates unskip suite')).toContain('no longer skips suite 4');
+  await untilStage('waiting');
 });
 
 describe('[nightly] failures during the installation', () => {

@@ -5,6 +5,7 @@ import {
   machinesTooOldFor,
   packageReportOf,
   shortList,
+  soakDurationMs,
   unexercisedServices,
   withMachineUpdated,
   withNewFreeze,
@@ -181,7 +182,7 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
       return restart({ ...loading, unexercised: lacking() });
     return moves.length === 0 ? wait : { type: 'moves', moves };
   }
-  const until = begun.since + updates.soakMs;
+  const until = begun.since + soakDurationMs(updates);
   if (at < until) return { type: 'wait', until };
   // A service has left the machine meanwhile, as in a failover, and has to be soaked again.
   const isLost = lacking().some((service) => !unexercised.includes(service));

@@ -1,5 +1,10 @@
-import { actOnPackageRollout, renderOsUpdates, writeUpdateGroup } from '@muster/api';
-import type { PackageReport } from '@muster/core';
+import {
+  actOnPackageRollout,
+  renderOsUpdates,
+  writePackageSkips,
+  writeUpdateGroup,
+} from '@muster/api';
+import type { PackageReport, PackageUpdates } from '@muster/core';
 import type { OsUpdatesBody, PackageAction, UpdateGroupPatch } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import type { PackageManager, PerBootOsState } from '@muster/updates';
@@ -25,6 +30,8 @@ export class FakeApt implements PackageManager {
   readonly held = new Set<string>();
   readonly #cluster: PackageCluster;
   readonly #machine: MemoryMachine;
+  /** The versions after the last freeze or installation. */
+  #recorded = new Map<string, string>();
   #frozen: Pick<PackageReport, 'frozenAt' | 'plan'> | null = null;
   #run: { readonly endsAt: number; readonly bootId: string; isCut?: true } | null = null;
 
@@ -43,6 +50,10 @@ export class FakeApt implements PackageManager {
     );
   }
 
+  loseDownloads(): void {
+    this.#frozen = null;
+  }
+
   losePower(): void {
     if (this.#run !== null && this.isBusy) this.#run.isCut = true;
   }
@@ -53,7 +64,16 @@ export class FakeApt implements PackageManager {
     const versions = Object.fromEntries(
       [...this.installed].filter(([name]) => watched.includes(name)),
     );
-    const common = { frozenAt, plan, keptBack: [], versions };
+    const reverted = watched.filter(
+      (name) => (versions[name] ?? '') < (this.#recorded.get(name) ?? ''),
+    );
+    const common = {
+      frozenAt,
+      plan,
+      keptBack: [],
+      versions,
+      ...(reverted.length > 0 && { reverted }),
+    };
     if (this.#run === null) return { ...common, state: 'ready' };
     if (this.isBusy) return { ...common, state: 'installing' };
     if (this.#run.isCut || this.has('-failing'))
@@ -61,14 +81,20 @@ export class FakeApt implements PackageManager {
     return { ...common, state: this.#run.bootId === this.#machine.bootId ? 'installed' : 'booted' };
   }
 
-  async freeze(frozenAt: number): Promise<void> {
+  async freeze(
+    frozenAt: number,
+    _scope: string,
+    { skipped = [] }: Pick<PackageUpdates, 'skipped'>,
+  ): Promise<void> {
     const plan = [...this.installed].flatMap(([name, from]) => {
       const to = this.#cluster.archive.get(name) ?? from;
-      return to === from ? [] : { name, from, to };
+      const isSkipped = skipped.some(({ source, version }) => source === name && version === to);
+      return to === from || isSkipped ? [] : { name, from, to };
     });
     if (this.isBusy) this.#cluster.violations.push(`${this.#machine.id} has frozen during dpkg`);
     this.#frozen = { frozenAt, plan };
     this.#run = null;
+    this.#recorded = new Map(this.installed);
   }
 
   async install(): Promise<void> {
@@ -77,6 +103,7 @@ export class FakeApt implements PackageManager {
     this.#run = { endsAt: clock.monotonic() + installMs, bootId };
     for (const { name, to } of this.#frozen?.plan ?? [])
       if (!this.held.has(name)) this.installed.set(name, to);
+    this.#recorded = new Map(this.installed);
     installers.push(id);
     const movable = (await this.#machine.up()).filter((name) => name.startsWith('app@'));
     if (machines.length > 1 && movable.length > 0) violations.push(`${id} installs undrained`);
@@ -157,6 +184,12 @@ export class PackageCluster extends MemoryCluster {
 
   async act(action: PackageAction): Promise<void> {
     await this.call((writer) => actOnPackageRollout(writer, 'default', action));
+  }
+
+  skip(name: string, action: 'skip' | 'unskip' = 'skip') {
+    return this.call((writer) =>
+      writePackageSkips(writer, 'default', { action, packages: [name] }),
+    );
   }
 
   async snapshot() {

@@ -58,7 +58,7 @@ system_field() {
 # Writes KIND INDEX to "indexes" for what install=security takes. KIND is "security", or "point" for
 # Debian's own suite, because Debian publishes its less urgent fixes only in point releases.
 classify_indexes() {
-  private_apt apt-cache policy >policy
+  private_apt apt-cache policy >output
   awk -v vendor="$(system_field ID)" -v codename="$(system_field VERSION_CODENAME)" '
     function field(key) {
       return match($0, "[ ,]" key "=[^,]*") ? substr($0, RSTART + 3, RLENGTH - 3) : ""
@@ -70,7 +70,7 @@ classify_indexes() {
       if (field("a") ~ /-security$/ || field("n") ~ /-security$/) print "security" name
       else if (field("o") == "Debian" && field("n") == codename) print "point" name
     }
-  ' policy >indexes
+  ' output >indexes
 }
 
 # Prints NAME OLD NEW ORIGIN PRIORITY for each package in the file "names" that has an update in
@@ -78,7 +78,7 @@ classify_indexes() {
 list_updates() {
   local scope="$1"
   # shellcheck disable=SC2046 # Each package becomes an argument.
-  private_apt apt-cache policy $(cat names) >policy
+  private_apt apt-cache policy $(cat names) >output
   awk -v scope="$scope" '
     function is_wanted(i) {
       if (scope == "all") return i == best
@@ -118,7 +118,7 @@ list_updates() {
       if (kinds[$0] == "point" && is_decisive) has[count, "release priority"] = 1
     }
     END { finish() }
-  ' indexes policy
+  ' indexes output
 }
 
 # Writes the files "names" and "available", before anything is left out.
