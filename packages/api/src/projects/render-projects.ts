@@ -185,7 +185,13 @@ function rolloutStatusOf(snapshot: ClusterSnapshot, units: readonly RolloutUnitP
   if (cause === undefined)
     return { state: 'rolling', why: counting ?? 'its units have to stay up for MinReadySec=' };
   const code = cause.state === 'failed' || cause.state === 'blocked' ? cause.state : 'waiting';
-  return { state: 'stuck', why: phrase(cause), stuckAt: { code, unit: cause.unit } };
+  const isDuringReboot =
+    code === 'blocked' &&
+    [...snapshot.maintenance.values()].some(
+      ({ task }) => task?.type === 'reboot' && task.state !== 'waiting',
+    );
+  const stuckAt = { code, unit: cause.unit, ...(isDuringReboot && { isDuringReboot }) } as const;
+  return { state: 'stuck', why: phrase(cause), stuckAt };
 }
 
 function errorChecksOf({ changes }: ClusterSnapshot, units: readonly RolloutUnitProgress[]) {

@@ -108,6 +108,8 @@ export function stuckRolloutMessage(
     ...say(waiting, 'stays as it was', 'stay as they were'),
     ...say(completed.length > 0 ? updated : [], 'has the new revision', 'have the new revision'),
   ];
+  if (stuckAt?.isDuringReboot === true)
+    return `${parts.join('; ')}. A machine is being rebooted. If the unit can run there, the rollout goes on by itself afterwards: see \`${programName} rollout ${project}\``;
   const remedy =
     completed.length === 0
       ? 'Correct it, and apply again'

@@ -205,6 +205,9 @@ const rollout = {
   stuckAt: optionalObject('The reason for programs, if the rollout is stuck.', {
     code: enumOf(['failed', 'blocked', 'waiting', 'leader-too-old']),
     unit: nullableString('The unit that is in this state.'),
+    isDuringReboot: optionalBoolean(
+      'For `blocked`: a machine is being rebooted, and may take the unit afterwards.',
+    ),
   }),
   since: nullableNumber('When it was completed, or else applied, in ms since the epoch.'),
 };
