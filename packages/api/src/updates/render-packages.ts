@@ -2,7 +2,6 @@ import {
   awaitedInstallation,
   isCordonedOrDraining,
   rebootWindowState,
-  soakDurationMs,
   unexercisedServices,
   updateGroupOf,
 } from '@muster/core';
@@ -32,7 +31,8 @@ export function renderPackageRollout(snapshot: ClusterSnapshot, updates: Package
   const common = { group, install, soakMs, ...choices, frozenAt, stage, pending: [...pending] };
   if (canary === undefined) return { ...common, canary: null };
   const { machine, packages, sources = {}, soak, failure } = canary;
-  const soakEndsAt = soak?.unexercised === undefined ? null : soak.since + soakDurationMs(updates);
+  const soakEndsAt =
+    soak?.unexercised === undefined ? null : soak.since + Math.max(soakMs, soak.minMs ?? 0);
   const settings = startedBy === undefined ? snapshot.updateGroups.get(group) : undefined;
   const opensAt = soakEndsAt && settings && rebootWindowState(settings, soakEndsAt).period?.start;
   const isLast = pending.every((id) => id === machine);

@@ -1,10 +1,12 @@
 import { NotFoundError, packageReportOf } from '@muster/core';
-import type { ClusterSnapshot, PackageUpdates, SkippedVersion } from '@muster/core';
+import type { ClusterSnapshot, PackageUpdates } from '@muster/core';
 import type { PackageSkipRequest, PackageSkipsBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { changePackageUpdates, installsNoPackages, withFreezeRequest } from './write-packages.ts';
+
+type SkippedVersion = PackageSkipsBody['versions'][number];
 
 /** A version of a binary package that the rollout brings to a machine. */
 interface Offer extends SkippedVersion {

@@ -22,13 +22,13 @@ export interface PackageChange {
 }
 
 /** Stands for the binary packages of a source package that have this version. */
-export interface SkippedVersion {
+interface SkippedVersion {
   readonly source: string;
   readonly version: string;
 }
 
 /** A template or unit that has crashed without new packages. */
-export interface UsualCrash {
+interface UsualCrash {
   readonly service: string;
   /** How long it runs between two crashes, as far as that is known. */
   readonly afterMs: number;
@@ -106,6 +106,8 @@ export interface Canary {
     readonly unexercised?: readonly string[];
     /** The services that have crashed once, for which the soak began again. */
     readonly repeatedFor?: readonly string[];
+    /** The soak lasts this long even if `soakMs` is less. */
+    readonly minMs?: number;
     /** When the time was over. The leader then waits for the machine to confirm its versions. */
     readonly endedAt?: number;
   };

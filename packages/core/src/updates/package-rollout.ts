@@ -96,13 +96,6 @@ export function isExcused({ excused }: Canary, name: string): boolean {
   return excused.includes(name) || excused.includes(templateOrName(name));
 }
 
-/** Agents report quick successive crashes late, so a soak after a crash needs this much time. */
-const minRepeatedSoakMs = 5 * 60_000;
-
-export function soakDurationMs({ soakMs, canary }: PackageUpdates): number {
-  return canary?.soak?.repeatedFor === undefined ? soakMs : Math.max(soakMs, minRepeatedSoakMs);
-}
-
 /** Returns the command line of `musterctl updates VERB` for a group. */
 export function updatesCommand(verb: string, group: string): string {
   return `musterctl updates ${verb}${group === defaultUpdateGroup ? '' : ` ${group}`}`;

@@ -1,12 +1,5 @@
 import { installScopes, packageStates } from '@muster/core';
-import type {
-  Canary,
-  PackageChange,
-  PackageReport,
-  PackageUpdates,
-  SkippedVersion,
-  UsualCrash,
-} from '@muster/core';
+import type { Canary, PackageChange, PackageReport, PackageUpdates } from '@muster/core';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 
@@ -45,6 +38,7 @@ const readCanary = field.object<Canary>({
       since: field.count,
       unexercised: field.optional(field.texts),
       repeatedFor: field.optional(field.texts),
+      minMs: field.optional(field.count),
       endedAt: field.optional(field.count),
     }),
   ),
@@ -59,12 +53,10 @@ export const { encode: encodePackageUpdates, parse: parsePackageUpdates } = name
   install: field.optional(field.oneOf(installScopes)),
   soakMs: field.count,
   release: field.optional(field.text),
-  skipped: field.optional(
-    field.objects<SkippedVersion>({ source: field.text, version: field.text }),
-  ),
+  skipped: field.optional(field.objects({ source: field.text, version: field.text })),
   needsFreeze: field.trueOrAbsent,
   usualCrashes: field.optional(
-    field.objects<UsualCrash>({ service: field.text, afterMs: field.count, seenAt: field.count }),
+    field.objects({ service: field.text, afterMs: field.count, seenAt: field.count }),
   ),
   frozenAt: field.count,
   machines: field.texts,

@@ -5,7 +5,6 @@ import {
   machinesTooOldFor,
   packageReportOf,
   shortList,
-  soakDurationMs,
   unexercisedServices,
   withMachineUpdated,
   withNewFreeze,
@@ -29,6 +28,8 @@ const freezeEveryMs = 6 * 3_600_000;
 const downloadLimitMs = 3_600_000;
 /** The soak begins without the services that could not be moved within this time. */
 const loadLimitMs = 10 * 60_000;
+/** Agents report quick successive crashes late, so a soak after a crash needs this much time. */
+const minRepeatedSoakMs = 5 * 60_000;
 
 export interface PackageContext {
   readonly snapshot: ClusterSnapshot;
@@ -174,7 +175,12 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
   const [crash] = unusualCrashes(model, updates, canary);
   if (crash !== undefined) {
     const repeatedFor = [...(begun.repeatedFor ?? []), crash.service];
-    return restart({ ...begun, forgiven: [...begun.forgiven, crash.id], repeatedFor });
+    return restart({
+      ...begun,
+      forgiven: [...begun.forgiven, crash.id],
+      repeatedFor,
+      minMs: minRepeatedSoakMs,
+    });
   }
   if (unexercised === undefined) {
     const { moves, isComplete } = planSoakLoad(model, updates, canary);
@@ -182,7 +188,7 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
       return restart({ ...loading, unexercised: lacking() });
     return moves.length === 0 ? wait : { type: 'moves', moves };
   }
-  const until = begun.since + soakDurationMs(updates);
+  const until = begun.since + Math.max(updates.soakMs, begun.minMs ?? 0);
   if (at < until) return { type: 'wait', until };
   // A service has left the machine meanwhile, as in a failover, and has to be soaked again.
   const isLost = lacking().some((service) => !unexercised.includes(service));

@@ -1,5 +1,7 @@
 import { templateOrName } from '@muster/core';
-import type { ClusterSnapshot, PackageUpdates, UsualCrash } from '@muster/core';
+import type { ClusterSnapshot, PackageUpdates } from '@muster/core';
+
+type UsualCrash = NonNullable<PackageUpdates['usualCrashes']>[number];
 
 /** Moves and reboots erase a crash from its unit's state, so the record keeps it for this long. */
 const rememberMs = 30 * 86_400_000;
