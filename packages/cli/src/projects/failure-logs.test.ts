@@ -93,3 +93,10 @@ test('the last line says what runs, and how to go on', () => {
     'web@1.service fails with its last good file as well; web@{2,3}.service run their last good file. Correct it, or: musterctl rollout undo --prune shop',
   );
 });
+
+test('a unit that is blocked during a reboot is not called a mistake', () => {
+  const stuckAt = { code: 'blocked', unit: null, isDuringReboot: true } as const;
+  const message = stuckRolloutMessage({ ...stuck('done'), stuckAt }, 'musterctl', false);
+  expect(message).toContain('goes on by itself');
+  expect(message).not.toContain('Correct it');
+});

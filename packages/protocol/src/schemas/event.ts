@@ -122,7 +122,9 @@ export type MaintenanceEventType =
   | 'machine-drained'
   | Extract<EventType, `reboot-${string}`>;
 
-type GroupFacts = Required<Omit<BodyOf<typeof updateGroupPatch>, 'install' | 'soakMs'>> & {
+type GroupFacts = Required<
+  Omit<BodyOf<typeof updateGroupPatch>, 'install' | 'soakMs' | 'release'>
+> & {
   readonly name: string;
 };
 type RebalanceFacts = Pick<Rebalance, 'limit' | 'atOnce' | 'moved'>;
