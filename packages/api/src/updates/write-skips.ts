@@ -77,13 +77,13 @@ function findVersions(
 ): readonly SkippedVersion[] {
   const named = offers.filter((offer) => offer.name === name || offer.source === name);
   const sources = new Set(named.map(({ source }) => source));
+  if (sources.size > 0) return offers.filter(({ source }) => sources.has(source));
   if (action === 'skip' && pending === undefined)
     throw new HttpError(
       409,
       'not-now',
-      'the machines are downloading their updates: try again when `musterctl updates` lists them',
+      'the machines are downloading their updates: try again when `musterctl updates` lists them. One command can skip several packages',
     );
-  if (sources.size > 0) return offers.filter(({ source }) => sources.has(source));
   const stored = skipped.filter(({ source }) => source === name);
   if (stored.length > 0) return stored;
   const problem = action === 'skip' ? 'has no pending update' : 'is not a skipped source package';

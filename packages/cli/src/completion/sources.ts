@@ -112,7 +112,7 @@ export const operandCompletionSources: Readonly<
   move: [[units((unit) => isPlaced(unit) || isPinned(unit))], [machines]],
   'data list': [[units(isPinned)]],
   'data cancel': [[units(isPinned)]],
-  'data get': [[units(isPinned)]],
+  'data get': [[units(isPinned)], []],
   'data repair': [[units(isPinned)]],
   'data backup': [[units(isPinned)]],
   'data restore': [[units(isPinned)]],

@@ -29,7 +29,7 @@ export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
               `If the packages are not at fault: ${updatesCommand('accept', group)}`,
             ]
           : []),
-        `To keep a package from the other machines: musterctl updates skip${group === defaultUpdateGroup ? '' : ` --group ${group}`} PACKAGE`,
+        `To go on without a package, install its old version there, and run this before start: musterctl updates skip${group === defaultUpdateGroup ? '' : ` --group ${group}`} PACKAGE`,
         `To wait for newer versions: ${updatesCommand('abandon', group)}`,
       ].join('\n'),
       machines: [machine],

@@ -358,6 +358,22 @@ test('the next release needs a confirmation, even if base-files is held', async 
   expect(await planned('all')).toBe('base-files=14');
 });
 
+test("the next release's security suite is left out until that release is confirmed", async () => {
+  repository.releaseLines.set(
+    'stable-security',
+    'Origin: Debian\nSuite: stable-security\nCodename: forky-security',
+  );
+  await have('app');
+  await repository.publish('app', '2');
+  await repository.publish('app', '3', security);
+  expect(await freeze()).toMatchObject({
+    plan: [{ to: '2' }],
+    sourceError: expect.stringContaining('forky-security'),
+  });
+  choices = { release: 'forky' };
+  expect(await planned('all')).toBe('app=3');
+});
+
 test('GRUB is left out while it is set up for a disk that does not exist', async () => {
   await have('app', 'grub-common', 'grub-pc');
   await repository.publish('app', '2');

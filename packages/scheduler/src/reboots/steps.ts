@@ -172,7 +172,9 @@ function permitInstallation({ model, at }: RebootContext, reboot: Reboot): Reboo
   const updates = awaitedInstallation(model.snapshot, reboot.id);
   const { isUpdate, ...task } = reboot.task;
   if (updates === undefined || isUpdate !== true) return null;
-  const packages = withPermission(model, withUsualCrashes(model.snapshot, updates, at), reboot);
+  // Once a machine has the new packages, they may be the cause of a crash.
+  const noted = updates.isInUse ? updates : withUsualCrashes(model.snapshot, updates, at);
+  const packages = withPermission(model, noted, reboot);
   return { next: { ...task, since: at }, packages, why: 'it may install its packages' };
 }
 

@@ -57,6 +57,7 @@ system_field() {
 
 # Writes KIND INDEX to "indexes" for what install=security takes. KIND is "security", or "point" for
 # Debian's own suite, because Debian publishes its less urgent fixes only in point releases.
+# A line "foreign CODENAME" names a suite with the updates of another release.
 classify_indexes() {
   private_apt apt-cache policy >output
   awk -v vendor="$(system_field ID)" -v codename="$(system_field VERSION_CODENAME)" '
@@ -66,7 +67,10 @@ classify_indexes() {
     $1 ~ /^-?[0-9]+$/ { $1 = ""; name = $0; next }
     $1 == "release" {
       is_vendor = codename != "" && tolower(field("o")) == vendor
-      if (is_vendor && index(field("n") "-", codename "-") != 1) next
+      if (is_vendor && index(field("n") "-", codename "-") != 1) {
+        if (field("n") ~ /-(security|updates)$/) print "foreign", field("n")
+        next
+      }
       if (field("a") ~ /-security$/ || field("n") ~ /-security$/) print "security" name
       else if (field("o") == "Debian" && field("n") == codename) print "point" name
     }
@@ -155,6 +159,21 @@ assert_same_release() {
     '' | "$current" | "$confirmed") ;;
     *) fail "the sources lead from $current to the release $next. Change them back, or confirm the upgrade with release=$next of \`musterctl updates set\`" ;;
   esac
+}
+
+# Leaves out the updates of other releases, which come without a new base-files: a source named
+# stable-security has those of the next release from one day to the next.
+exclude_other_releases() {
+  local confirmed="$1" suites suite
+  suites=$(awk -v own="$confirmed-" '$1 == "foreign" && index($2, own) != 1 && !seen[$2]++ { printf " %s", $2 }' indexes)
+  [ -n "$suites" ] || return 0
+  for suite in $suites; do
+    printf 'Package: *\nPin: release n=%s\nPin-Priority: -1\n\n' "$suite"
+  done >>excluded
+  list_updates all >upgrade
+  write_preferences <excluded
+  list_updates all >allowed
+  cmp -s upgrade allowed || echo "E: Repository of another release:$suites" >>download-errors
 }
 
 # Takes packages, a version and a priority.
@@ -254,10 +273,12 @@ step_freeze() {
   apt_get_unlocked autoclean
   find_available "$scope"
   assert_same_release "$release"
+  : >excluded
+  exclude_other_releases "$release"
   for skip in "$@"; do
     # The name is that of a binary package if the plan of an older musterd had no source packages.
     print_pin "src:${skip%%=*}:any ${skip%%=*}:any" "${skip#*=}" -1
-  done >excluded
+  done >>excluded
   if grub_needs_disk; then
     touch grub-needs-disk
     print_pin 'grub-pc src:grub2' '*' -1 >>excluded

@@ -123,7 +123,7 @@ async function skip(
   const names = body.installedOn.map(hostnameLookup(all)).join(', ');
   if (names !== '')
     terminal.print(
-      `This does not take it back from ${names}. If it does harm, install the old version there.`,
+      `This does not take it back from ${names}. If it does harm, install the old version there before you continue.`,
     );
   const { stage } = all.packageRollouts?.find((each) => each.group === group) ?? {};
   const how = stage === 'stopped' || stage === 'abandoned' ? 'the rollout' : 'without the window';
