@@ -17,7 +17,7 @@ import type { TransportOptions } from './transport.ts';
 /** The timeout for stopping runs. It exceeds the 90 s that systemd gives a process to exit. */
 const stopMs = 120_000;
 
-interface PortChoice {
+export interface PortChoice {
   readonly machine?: string | undefined;
   readonly port?: number | undefined;
 }

@@ -93,6 +93,7 @@ export type {
   Placement,
   RescheduleHistory,
   AssignmentRole,
+  LeftMachine,
 } from './model/assignment.ts';
 export {
   blueGreenStages,
@@ -139,7 +140,7 @@ export {
   dataOperationPhases,
   dataOperationResults,
 } from './model/data-operation.ts';
-export type { DataOperation, DataOperationState } from './model/data-operation.ts';
+export type { DataOperation, DataOperationState, SnapshotSource } from './model/data-operation.ts';
 export { dataMoveHelperPrefix } from './model/pin.ts';
 export { localDataMounts, stateDirectoriesOf } from './options/sticky.ts';
 export { unique } from './options/option-values.ts';

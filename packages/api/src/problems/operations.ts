@@ -81,7 +81,7 @@ function renderProblems(
   const all = findClusterProblems({ snapshot, now, silentSince, survey }, explainer, stuck);
   const problems = all
     .slice(0, maxProblems)
-    .map(({ units = [], machines = [], recovery: _, ...problem }) => ({
+    .map(({ units = [], machines = [], recovery: _forAlerts, ...problem }) => ({
       ...problem,
       why: problem.why.slice(0, maxWhyLength),
       units: units.slice(0, maxNames),

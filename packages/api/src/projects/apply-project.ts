@@ -141,15 +141,9 @@ export async function planProject(
         ...(way === undefined ? {} : { way }),
         placement: placements.get(unit) ?? null,
       };
-      const ofRestart = preview.warnings?.get(unit) ?? [];
-      const ofSecrets = secrets.warnings.get(unit) ?? [];
-      const warnings = change.warnings.concat(
-        warningsOf(placed),
-        ofRestart,
-        ofSecrets,
-        variables.get(unit) ?? [],
-      );
-      return { ...placed, warnings };
+      const byUnit = [preview.warnings, secrets.warnings, variables];
+      const more = byUnit.flatMap((warnings) => warnings?.get(unit) ?? []);
+      return { ...placed, warnings: change.warnings.concat(warningsOf(placed), more) };
     }),
     others: withLeftDataWarnings(snapshot, preview.others),
     refusals: [...reasonsToRefuseApply(draft, forecast), ...secrets.refusals],

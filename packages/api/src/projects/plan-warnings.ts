@@ -43,16 +43,6 @@ export function planWarningFinder(
     const isPlaced = copies.some((copy) => snapshot.machines.has(copy.machine));
     return isPlaced ? [`no machine can take it with its new file: ${placement.reason}`] : [];
   };
-  // Only an undo can lack bundles. Any other client has the files, and uploads them after the plan.
-  const ofFiles = ({ unit }: PlannedUnitChangeBody): string[] => {
-    if (draft.request.undo === undefined) return [];
-    return bundleDigestsBySource(wanted.files.get(hashes.get(unit) ?? '') ?? '')
-      .filter(([, digest]) => machinesWithBundle(snapshot, digest).length === 0)
-      .map(
-        ([place]) =>
-          `no machine has the files for ${place}, so it cannot start: apply the directory as it was then`,
-      );
-  };
   const given = new Map(draft.request.units?.map(({ name, file }) => [name, file]));
   const ofLimits = (unit: string): string[] =>
     draft.limits === null
@@ -70,7 +60,7 @@ export function planWarningFinder(
     ...(hashes.has(change.unit) ? ofSharedData(change.unit) : []),
     ...(peers.get(change.unit) ?? []),
     ...ofPlace(change),
-    ...ofFiles(change),
+    ...lostFileWarnings(draft, hashes.get(change.unit)),
     ...ofLimits(change.unit),
     ...ofPorts(change.unit, wanted.files.get(hashes.get(change.unit) ?? '')),
     ...[wanted.assetWarnings.get(templateOrName(change.unit)) ?? []].flat(),
@@ -118,4 +108,15 @@ function destroyedProjectWarner({ snapshot, destroyed, next }: RevisionDraft) {
       .map(([name]) => `the secret ${name} stays: musterctl credential remove ${name}`),
     ...(snapshot.runs.has(unit) ? [ofRuns] : []),
   ];
+}
+
+/** Only an undo can lack bundles. Any other client has the files, and uploads them after the plan. */
+function lostFileWarnings({ request, snapshot, wanted }: RevisionDraft, hash = ''): string[] {
+  if (request.undo === undefined) return [];
+  return bundleDigestsBySource(wanted.files.get(hash) ?? '')
+    .filter(([, digest]) => machinesWithBundle(snapshot, digest).length === 0)
+    .map(
+      ([place]) =>
+        `no machine has the files for ${place}, so it cannot start: apply the directory as it was then`,
+    );
 }

@@ -108,7 +108,7 @@ export interface Placement {
   readonly modRevision: Revision;
 }
 
-interface LeftMachine {
+export interface LeftMachine {
   readonly machine: string;
   readonly at?: number;
   /** The directories and volumes that stayed there. The host name outlasts the machine's record. */
