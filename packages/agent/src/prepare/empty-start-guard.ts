@@ -5,6 +5,7 @@ import {
   isHolder,
   Listeners,
   ReconcileLoop,
+  tryOrNull,
 } from '@muster/core';
 import type { AwaitedData, BackupGroup, ClockAndLog, ClusterView } from '@muster/core';
 import { isRunningOrChanging } from '../decide/predicates.ts';
@@ -14,13 +15,14 @@ import type { PreparationAttempt, PreparationStep, Provider } from './provider.t
 /**
  * How a machine's data compare with the marker of earlier starts:
  * - `intact`: the directories are those that the marker names.
- * - `unmarked`: there are data that it does not name, as after an upgrade or a copy by hand.
+ * - `unmarked`: there are data but no marker, as after an upgrade or a copy by hand.
+ * - `replaced`: another directory with data has taken the place of one that the marker names.
  * - `lost`: a directory that had data is gone, or an empty one has replaced it.
  * - `new`: there is neither a marker nor data.
  */
-export type LocalDataState = 'intact' | 'unmarked' | 'lost' | 'new';
+export type LocalDataState = 'intact' | 'unmarked' | 'replaced' | 'lost' | 'new';
 
-/** The answer of a storage. `unset` means that the project has no secret that names one. */
+/** The answer of a storage. `unset` means that it was not asked, as if the project has none. */
 export type StorageAnswer = 'empty' | 'snapshots' | 'silent' | 'unset';
 
 /** The notes that a machine keeps on disk about each unit with `Backup=`. */
@@ -109,7 +111,9 @@ export class EmptyStartGuard implements Provider {
     if (!input || !group || unit === backupUnitsOf(group.unit).job) return null;
     const mayBegin = job === 'start' || input.fileHash === null;
     if (job !== 'restart' && (!mayBegin || isRunningOrChanging(input.loaded))) return null;
-    if (!this.#holds.has(group.unit) && this.#hasData(group)) return null;
+    // After a failed read, the step reads again and reports the error.
+    const state = tryOrNull(() => this.#options.markers.inspect(group));
+    if (!this.#holds.has(group.unit) && (state === 'intact' || state === 'unmarked')) return null;
     return (attempt) => this.#holdBack(group.unit, attempt);
   }
 
@@ -186,6 +190,8 @@ export class EmptyStartGuard implements Provider {
       if (group?.unit !== unit || this.#holds.has(unit)) continue;
       const state = markers.inspect(group);
       if (state === 'lost' || (state === 'new' && !isRunningOrChanging(loaded))) continue;
+      // systemd creates a deleted directory again when it starts a unit by itself.
+      if (state === 'replaced' && !this.#hasStoppedMember(unit)) markers.noteAnswer(unit, 'unset');
       markers.markStarted(group);
       this.#askAgain(group).catch((err: unknown) =>
         log.warn({ err, unit }, 'cannot note the answer of the storage'),
@@ -210,9 +216,19 @@ export class EmptyStartGuard implements Provider {
     if (answer !== 'silent' || noted === 'unset') markers.noteAnswer(unit, answer);
   }
 
+  /** Whether a user or a reboot has stopped a member, as one does to replace its data by hand. */
+  #hasStoppedMember(unit: string): boolean {
+    return this.#members
+      .filter(({ assignment }) => assignment?.backup?.unit === unit)
+      .some(
+        ({ checkpoint }) =>
+          checkpoint === null || (checkpoint.wasStarted && checkpoint.desiredState === 'loaded'),
+      );
+  }
+
   #hasData(group: BackupGroup): boolean {
     const state = this.#options.markers.inspect(group);
-    return state === 'intact' || state === 'unmarked';
+    return state !== 'lost' && state !== 'new';
   }
 
   #groupOf(unit: string): BackupGroup | undefined {

@@ -209,7 +209,7 @@ export const machineOperations: OperationsByPath = {
   },
   '/v1/left-data': {
     GET: snapshotGetOperation(
-      'Lists the data that units have left on other machines in the last 30 days.',
+      'Lists the data that units have left on other machines.',
       leftDataResponse,
       (snapshot, _, context) => renderLeftData(snapshot, context.clock.now()),
     ),

@@ -2,8 +2,6 @@ import { holderAssignmentsOf, shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { LeftDataBody } from '@muster/protocol';
 
-const shownForMs = 30 * 86_400_000;
-
 /** Returns the directories and volumes that a unit would leave on a machine, unless it may lose them. */
 export function dataOnMachine(
   snapshot: ClusterSnapshot,
@@ -37,13 +35,13 @@ export function evictionWarning(
   return `it ${fate} without its data, which stay on ${from} in ${shortList(paths)}`;
 }
 
-/** Lists the data that placed units have recently left on other machines. */
+/** Lists the data that placed units have left on other machines. */
 export function renderLeftData(snapshot: ClusterSnapshot, now: number): LeftDataBody {
   const entries = [...snapshot.placements.values()].flatMap(({ unit, machines, left = [] }) => {
     const holder = machines.find(({ role }) => role === 'holder')?.machine;
     if (holder === undefined || snapshot.states.get(unit)?.get(holder)?.awaitsData) return [];
     return left.flatMap(({ machine, at = now, data }) => {
-      if (data === undefined || now - at > shownForMs) return [];
+      if (data === undefined) return [];
       return { unit, machine, at, hostname: data.hostname ?? null, paths: data.paths };
     });
   });

@@ -30,7 +30,7 @@ export const findUncheckedStarts: ProblemFinder = ({ snapshot }) =>
         return {
           ...common,
           title: `${unit} has started empty, although it has older snapshots`,
-          why: 'Its storage could not be asked at that time.',
+          why: 'Its storage could not be asked at that time, or a directory was replaced while it ran.',
           remedy: `Return to the old data: musterctl data restore ${unit}\nTo keep the new data, back them up, and restore that snapshot with --snapshot.`,
         };
       return {

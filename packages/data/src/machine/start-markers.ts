@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalDataState, StartMarkerStore, StorageAnswer } from '@muster/agent';
-import { tryOrNull } from '@muster/core';
+import { errorCodeOf, tryOrNull } from '@muster/core';
 import type { BackupGroup, UncheckedStart } from '@muster/core';
 import { imageFile, isMounted } from './disk-images.ts';
 
@@ -45,7 +45,7 @@ export class StartMarkers implements StartMarkerStore {
     );
     const replaced = directories.filter(({ path, birth }) => (births.get(path) ?? birth) !== birth);
     if (replaced.length === 0) return 'intact';
-    return replaced.every(({ hasData }) => hasData) ? 'unmarked' : 'lost';
+    return replaced.every(({ hasData }) => hasData) ? 'replaced' : 'lost';
   }
 
   markStarted(group: BackupGroup): void {
@@ -83,7 +83,7 @@ export class StartMarkers implements StartMarkerStore {
     const starts = (tryOrNull(() => readdirSync(this.#directory)) ?? [])
       .flatMap((name) => /^(.+)\.unchecked$/.exec(name)?.[1] ?? [])
       .flatMap((unit): UncheckedStart[] => {
-        const answer = this.notedAnswer(unit);
+        const answer = tryOrNull(() => this.notedAnswer(unit));
         if (answer === 'snapshots') return [{ unit, hasSnapshots: true }];
         return answer === 'silent' ? [{ unit }] : [];
       });
@@ -95,16 +95,16 @@ export class StartMarkers implements StartMarkerStore {
       const places = [path.replace('/var/lib', '$&/private'), path];
       const image = places.find((each) => existsSync(imageFile(each)));
       const real = image ?? places.find(hasEntries) ?? places.find(existsSync) ?? path;
-      const stats = tryOrNull(() => statSync(image === undefined ? real : imageFile(image)));
+      const stats = nullIfMissing(() => statSync(image === undefined ? real : imageFile(image)));
       // After a boot, an image is mounted only once its unit may start.
-      const isHidden = image !== undefined && tryOrNull(() => isMounted(image)) !== true;
+      const isHidden = image !== undefined && !isMounted(image);
       const hasData = isHidden ? !this.isWaiting(unit) : hasEntries(real);
       return { path, birth: `${stats?.birthtimeMs ?? 'missing'}`, hasData };
     });
   }
 
   #read(name: string): string | null {
-    return tryOrNull(() => readFileSync(join(this.#directory, name), 'utf8'));
+    return nullIfMissing(() => readFileSync(join(this.#directory, name), 'utf8'));
   }
 
   #write(name: string, text: string): void {
@@ -116,9 +116,20 @@ export class StartMarkers implements StartMarkerStore {
 
 /** Reads only one entry, because a directory may have millions. */
 function hasEntries(path: string): boolean {
-  const directory = tryOrNull(() => opendirSync(path, { bufferSize: 1 }));
+  const directory = nullIfMissing(() => opendirSync(path, { bufferSize: 1 }));
   if (directory === null) return false;
-  const entry = tryOrNull(() => directory.readSync());
-  directory.closeSync();
-  return entry !== null;
+  try {
+    return directory.readSync() !== null;
+  } finally {
+    directory.closeSync();
+  }
+}
+
+function nullIfMissing<T>(read: () => T): T | null {
+  try {
+    return read();
+  } catch (error) {
+    if (['ENOENT', 'ENOTDIR'].includes(errorCodeOf(error))) return null;
+    throw error;
+  }
 }

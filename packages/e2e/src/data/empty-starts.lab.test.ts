@@ -134,6 +134,12 @@ describe('[nightly]', () => {
     await untilText(rows, '');
   });
 
+  test('a directory that systemd has created again is reported', async () => {
+    await untilText(() => sh('cat /var/lib/.muster-started/web.service'), /lib\/db/);
+    await sh('rm -r /var/lib/private/db; systemctl restart db');
+    await untilStatus(/web.service has started empty/);
+  });
+
   test('without the storage, a unit starts with a problem, and its snapshots are not the default', async () => {
     await loseWiki();
     await ctl('apply --yes --timeout 3m wiki');

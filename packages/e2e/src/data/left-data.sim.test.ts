@@ -10,8 +10,7 @@ const db = (fleet: string, directory = 'db') =>
   service('db', 'v1', `${fleet}\n[Service]\nStateDirectory=${directory}`);
 const planText = async (request: Parameters<ProjectCluster['plan']>[0]) =>
   JSON.stringify(await cluster.plan(request));
-const leftData = async (days = 0) =>
-  renderLeftData(await cluster.snapshot(), cluster.clock.now() + days * 86_400_000).entries;
+const leftData = async () => renderLeftData(await cluster.snapshot(), cluster.clock.now()).entries;
 
 beforeEach(async () => {
   cluster = new ProjectCluster(2);
@@ -32,7 +31,6 @@ test('an apply that moves a unit warns, and its old data are listed afterwards',
   expect(await leftData()).toMatchObject([
     { unit: 'db.service', machine: 'm1', paths: ['/var/lib/db'] },
   ]);
-  expect(await leftData(31)).toEqual([]);
 });
 
 test('a unit that gets its directory with a move has left no data', async () => {

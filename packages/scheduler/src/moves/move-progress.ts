@@ -185,6 +185,8 @@ function stepOf(model: Model, move: StartedMove, unit: string, i: number): Step 
   const isAsDecided = holder.modRevision === revisions[i] || holder.isPaused === true;
   if (holder.machine === from && isAsDecided) return 'waits';
   if (holder.machine !== to) return 'gone';
+  // It waits for a user, who may also want to move it back to its data.
+  if (reportedState(model, unit, to)?.awaitsData?.needsRestore) return 'gone';
   // The old copy cannot take over any more, and moving back would stop the one with the requests.
   const isLast = move.order === 'successor-first' && assignments.length === 1;
   if (isLast && servesWhileUnhealthy(model, unit, to)) return 'gone';

@@ -96,6 +96,7 @@ export function nextRolloutStep(
     project.unwritten.length + unavailable.size + early.waiting.size + early.awaited.size === 0;
   const going = toDestroy
     .filter(({ name }) => isUp || early.going.has(name))
+    .filter(({ name }) => !isBeingRestored(snapshot, name))
     .filter(
       ({ name }) => !keptCopyBlocksDestroy(snapshot, name, revisionRequestedAt(snapshot, revision)),
     );

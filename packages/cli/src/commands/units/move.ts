@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
+import { describeDownload } from '@muster/core/files';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
@@ -96,6 +97,8 @@ async function move(context: CommandContext, request: Request): Promise<void> {
   if (!request.block) return print(`${name} goes to ${nameOf(machine)}${along}.`);
   const failure = await waitForMove(client, name, { revision, timeout: request.timeout, terminal });
   const holder = await holderOf(client, name);
+  if (holder?.machine === machine && holder.waitsFor !== null)
+    terminal.printError(escapeControls(`warning: ${name} is ${holder.waitsFor}`));
   if (holder?.machine === machine && holder.isUp) {
     return print(`${name} is on ${nameOf(machine)}${along}.`);
   }
@@ -105,14 +108,12 @@ async function move(context: CommandContext, request: Request): Promise<void> {
 }
 
 /** Returns the unit's holder with a failure or placement reason, or null if it has no holder. */
-async function holderOf(
-  client: ApiClient,
-  name: string,
-): Promise<{ readonly machine: string; readonly isUp: boolean; readonly reason: string } | null> {
+async function holderOf(client: ApiClient, name: string) {
   const [explanation, states] = await Promise.all([client.explain(name), client.states()]);
   const holder = explanation.machines.find(({ verdict }) => verdict === 'holds');
   if (holder === undefined) return null;
   const { machine, reason } = holder;
   const state = states.find((each) => each.unit === name && each.machine === machine);
-  return { machine, isUp: state?.failure === null, reason: state?.failure ?? reason };
+  const waitsFor = describeDownload(state);
+  return { machine, waitsFor, isUp: state?.failure === null, reason: state?.failure ?? reason };
 }
