@@ -32,7 +32,7 @@ export function drainDataWarnings({ units }: DrainProgressBody, hostname: string
 export function leftDataLines(entries: LeftDataBody['entries'], now: number): string[] {
   const sentences = firstFewSentences(entries, ({ unit, machine, hostname, at, paths }) => {
     const place = `${hostname ?? machineLabel(machine)} in ${shortList(paths)}`;
-    return `${unit} started without its data: it left them on ${place}, ${ageText(at, now)} ago`;
+    return `${unit} started without the data that it left on ${place}, ${ageText(at, now)} ago`;
   });
   return sentences.map((sentence) => `  ${escapeControls(sentence)}`);
 }

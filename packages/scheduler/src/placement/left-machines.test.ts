@@ -18,3 +18,13 @@ test('forgets a machine to which the unit comes back', () => {
     { machine: 'e' },
   ]);
 });
+
+test('a return to old data ends the notes of the machines in between', () => {
+  const data = { paths: ['/var/lib/db'] };
+  const left = ['a', 'b', 'c'].map((machine) => ({ machine, data }));
+  const unplaced = { unit: 'db.service', machines: [], left, modRevision: 1 };
+  expect(nextMachineHistory(unplaced, [{ machine: 'b', role: 'holder' }])).toEqual([
+    { machine: 'a', data },
+    { machine: 'c' },
+  ]);
+});

@@ -18,7 +18,11 @@ export function nextMachineHistory(
   const runsOn = (machines: Placement['machines']): string[] =>
     machines.filter(({ role }) => role !== 'successor').map(({ machine }) => machine);
   const staying = new Set(runsOn(next));
-  const left = [...(stored.left ?? []), ...runsOn(stored.machines).map((machine) => ({ machine }))]
+  const earlier = stored.left ?? [];
+  // A unit that returns to its data no longer lacks them, wherever it has been in between.
+  const home = earlier.findIndex(({ machine, data }) => data && staying.has(machine));
+  const kept = earlier.map((entry, i) => (home >= 0 && i > home ? withoutData(entry) : entry));
+  const left = [...kept, ...runsOn(stored.machines).map((machine) => ({ machine }))]
     .filter(({ machine }) => !staying.has(machine))
     .slice(-maxLeft);
   return left.length === 0 ? undefined : left;
@@ -41,7 +45,11 @@ export function withLeftData(
     return { ...entry, data: { paths, ...(hostname !== undefined && { hostname }) } };
   });
   if (!noted?.some(({ data }) => data) || !getsItsData(snapshot, unit)) return noted;
-  return noted.map(({ data: _data, ...entry }) => entry);
+  return noted.map(withoutData);
+}
+
+function withoutData({ data: _data, ...entry }: NonNullable<Placement['left']>[number]) {
+  return entry;
 }
 
 /** Whether a move with data or the restore of a snapshot is under way, in the leader or in musterctl. */
