@@ -1,13 +1,12 @@
 import { backupSecretOf, ConflictError } from '@muster/core';
-import type { ClusterSnapshot, Origin, Revision, UnitRegistry } from '@muster/core';
+import type { Origin, Revision } from '@muster/core';
 import {
   assertBackupStorageVariables,
   backupPauseOf,
   parseResticEnv,
   resticLocationOf,
 } from '@muster/core/recovery';
-import type { ResticVariables } from '@muster/core/recovery';
-import { projectsWithBackups } from '../credentials/backup-secrets.ts';
+import { assertOtherPassword, projectsWithBackups } from '../credentials/backup-secrets.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -35,7 +34,10 @@ export async function setBackupStorage(
   const location = resticLocationOf(variables);
   const snapshot = (await units.cluster()).snapshot();
   assertFeatureSupported(snapshot, 'backupStorage');
-  await assertPasswordUnshared(units, snapshot, variables);
+  for (const name of projectsWithBackups(snapshot).map(backupSecretOf)) {
+    const secret = await units.credentials.read(name);
+    if (secret !== null) assertOtherPassword(name, secret.value, variables);
+  }
   const old = await units.backupStorage.read();
   const isSamePlace = old?.storage.location === location;
   if (old !== null && !isSamePlace && !force) {
@@ -68,19 +70,4 @@ export async function setBackupStorage(
       'the example project backup is no longer needed: destroy it, and remove its secret restic.env',
     );
   return { revision, warnings };
-}
-
-/** The secret of a project reaches workers, while the cluster's backups give root everywhere. */
-async function assertPasswordUnshared(
-  { credentials }: UnitRegistry,
-  snapshot: ClusterSnapshot,
-  { RESTIC_PASSWORD }: ResticVariables,
-): Promise<void> {
-  for (const name of projectsWithBackups(snapshot).map(backupSecretOf)) {
-    const text = (await credentials.read(name))?.value.toString() ?? '';
-    const [, , password] = /^\s*RESTIC_PASSWORD=(["']?)(.*?)\1\s*$/m.exec(text) ?? [];
-    if (password !== RESTIC_PASSWORD) continue;
-    const message = `the secret ${name}, which workers can get, has the same RESTIC_PASSWORD=: choose another one for the cluster`;
-    throw new HttpError(409, 'refused', message);
-  }
 }

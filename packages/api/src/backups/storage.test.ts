@@ -86,3 +86,16 @@ test("the keys never get a deployer's prefix, whichever comes first", async () =
   await provide('wiki-eu');
   expect(await secretOf('wiki-eu')).toBeUndefined();
 });
+
+test("the cluster's password is refused for a project", async () => {
+  await set();
+  expect(await setSecret('wiki', "export RESTIC_PASSWORD='sesame'")).toContain('has the same');
+  expect(await secretOf('wiki')).toBeUndefined();
+});
+
+test("no undo brings the storage's keys back into a project's own secret", async () => {
+  await set();
+  await send('shop', 'revisions');
+  await setSecret('shop', 'A=own');
+  expect(await ask('POST', 'credentials/shop-backup.env/undo', {})).toContain('no previous value');
+});

@@ -14,6 +14,8 @@ import {
   isGeneratedBackupSecret,
   projectBackupVariables,
 } from '@muster/core/recovery';
+import type { ResticVariables } from '@muster/core/recovery';
+import { HttpError } from '../http/http-error.ts';
 import { retryOnConflict } from '../http/retry.ts';
 
 /** Deployers can read each secret with their project's prefix, so those never get the storage's keys. */
@@ -85,4 +87,19 @@ export function missingStorageWarnings(snapshot: ClusterSnapshot, project: strin
   return [
     `its data are not backed up until there is storage: run "musterctl backup-storage set FILE", or set the secret ${secret}`,
   ];
+}
+
+/** The secret of a project reaches workers, while the cluster's backups give root everywhere. */
+export function assertOtherPassword(
+  name: string,
+  value: Uint8Array,
+  cluster: ResticVariables,
+): void {
+  // The text may be meant for a shell or for systemd, and need not be valid for either.
+  const assignments = Buffer.from(value)
+    .toString()
+    .matchAll(/RESTIC_PASSWORD=(["']?)(.*?)\1(?:\s+#.*|\s*)$/gm);
+  if (![...assignments].some(([, , password]) => password === cluster['RESTIC_PASSWORD'])) return;
+  const message = `the secret ${name}, which workers can get, has the same RESTIC_PASSWORD= as the cluster's backups, which give root: use two different passwords`;
+  throw new HttpError(409, 'refused', message);
 }

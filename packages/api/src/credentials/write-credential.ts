@@ -1,4 +1,4 @@
-import { ConflictError, NotFoundError } from '@muster/core';
+import { backupSecretOf, ConflictError, NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, Credential, CredentialWrite, UnitRegistry } from '@muster/core';
 import { hasProjectPrefix } from '@muster/core/confinement';
 import { isGeneratedBackupSecret, keptCredentials } from '@muster/core/recovery';
@@ -8,6 +8,7 @@ import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { assertOtherPassword } from './backup-secrets.ts';
 import {
   canTrialNewCredential,
   credentialSizeWarnings,
@@ -44,6 +45,8 @@ export async function setCredential(
   const snapshot = (await registry.cluster()).snapshot();
   assertFeatureSupported(snapshot, isProxyCredential(name) ? 'routes' : 'credentials');
   assertValidRoutePasswords(snapshot, name, value);
+  // A deployer, who has a budget, must not be able to test guesses of that password.
+  if (budget === undefined) await assertNoClusterPassword(registry, write);
   const mayBeTried = restartsUnits && canTrialNewCredential(snapshot, name);
   // Machines keep a newer value than a restored one until the record is written again.
   const isKept = keptCredentials(snapshot).some((kept) => kept.name === name);
@@ -60,7 +63,8 @@ export async function setCredential(
       ...checkEnvironmentValue(snapshot, write, isSame || isEdit || write.isForced === true),
       ...(isEdit || stored === null ? [] : droppedVariableWarnings(snapshot, write, stored.value)),
     ];
-    if (isGeneratedBackupSecret(previous) && !isSame)
+    const generated = isGeneratedBackupSecret(previous) ? previous : null;
+    if (generated && !isSame)
       warnings.push(
         "the project leaves the cluster's backup storage, so its snapshots there are no longer listed, restored or expired",
       );
@@ -73,15 +77,31 @@ export async function setCredential(
     }
     // A value that is still on trial must not replace the last good one as the rollback target.
     const wasOnTrial = previous?.isOnTrial === true;
-    const former = keepsPrevious ? (wasOnTrial ? 'same' : replaced) : undefined;
+    // An undo must not bring the storage's keys back, because deployers may have the secret by then.
+    const former = keepsPrevious && !generated ? (wasOnTrial ? 'same' : replaced) : undefined;
     const isOnTrial = former !== undefined && (mayBeTried || (wasOnTrial && restartsUnits));
     spend(budget, value.length);
-    const written = await registry.credentials.set({ ...write, former, isOnTrial, previous });
+    const { origin } = generated && isSame ? generated : write;
+    const written = await registry.credentials.set({
+      ...write,
+      origin,
+      former,
+      isOnTrial,
+      previous,
+    });
     const result = stored === null ? 'created' : 'updated';
     return written && { revision: written.modRevision, ...about, result };
   });
   if (body === null) throw busy(name);
   return body;
+}
+
+async function assertNoClusterPassword(
+  { backupStorage }: UnitRegistry,
+  { name, value }: SetCredentialRequest,
+): Promise<void> {
+  const setting = name.endsWith(backupSecretOf('')) ? await backupStorage.read() : null;
+  if (setting !== null) assertOtherPassword(name, value, setting.secrets.variables);
 }
 
 /**

@@ -41,6 +41,7 @@ export async function readResticEnv(file: string): Promise<ResticEnv> {
     const location = resticLocationOf(variables);
     const packages = ['restic'];
     if (location.startsWith('sftp:')) packages.push('openssh-client');
+    else packages.push('ca-certificates');
     if (location.startsWith('rclone:')) packages.push('rclone');
     return { text: formatResticEnv(variables), location, packages };
   } catch (error) {

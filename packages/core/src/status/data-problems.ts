@@ -46,10 +46,15 @@ function whyOverdue(
       `${timer} is stopped.`,
       `Unless a move or restore is unfinished: musterctl start ${timer}`,
     ];
-  const { run } = mergeTimerHistory(snapshot, timer, now) ?? {};
+  const { run, lastSuccess } = mergeTimerHistory(snapshot, timer, now) ?? {};
   if (run?.result === 'running' && now - run.at > overdueMs)
     return [`${job} has run for more than 6 hours.`, `See why: musterctl logs ${job}`];
   const secret = snapshot.credentials.get(backupSecretOf(owner?.project?.name ?? ''));
+  if (secret === undefined && lastSuccess !== undefined)
+    return [
+      'Its project no longer has backup storage.',
+      'Apply it with Backup=no, or: musterctl backup-storage set FILE',
+    ];
   if (secret && run?.result === 'condition' && run.at > (secret.origin.at ?? 0) + deliveryMs)
     return [
       `${job} was skipped, because its machine lacked ${secret.name}.`,

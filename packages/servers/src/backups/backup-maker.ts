@@ -131,7 +131,7 @@ export function createBackupStreamer(
   };
 }
 
-/** Makes a backup with all available bundles, and passes it to `upload`. */
+/** Makes a backup with all available bundles, and passes it to `upload`. Then throws if one is missing. */
 export type BackupUploader = (
   upload: (archive: AsyncIterable<Uint8Array>) => Promise<unknown>,
   signal: AbortSignal,
@@ -162,7 +162,11 @@ export function createBackupUploader(
     } finally {
       await chunks.return?.();
     }
-    if (made.fullAt !== undefined) await onFullBackup(made.fullAt);
+    if (made.fullAt === undefined)
+      throw new Error(
+        'the backup lacks files of units that no machine could supply: bring their machines back, or apply those units again',
+      );
+    await onFullBackup(made.fullAt);
   };
 }
 

@@ -25,12 +25,17 @@ export function createStorageClaimer(state: string): BackupStorageClaimer {
     const restic = openRestic(variables, state, signal);
     try {
       const snapshots = await listOrCreate(restic, isReadOnly);
-      if ((await ownersOf(restic, snapshots)).some((owner) => owner !== clusterId))
+      const owners = await ownersOf(restic, snapshots);
+      if (owners.some((owner) => owner !== clusterId))
         refuse(
           'the storage has the backups of another cluster: choose another path, or bring that cluster back with "musterctl setup HOSTS --restore FILE"',
         );
       const isNew = !snapshots.some(({ paths }) => paths.includes(keyFile));
-      const found = isNew ? null : await readKey(restic, isReadOnly);
+      // A restored cluster has the key from its backup, so a damaged copy must not stop it.
+      const spare = isReadOnly && owners.length > 0 ? knownKey : undefined;
+      const reading = isNew ? Promise.resolve(null) : readKey(restic, isReadOnly);
+      const found =
+        spare === undefined ? await reading : ((await reading.catch(() => null)) ?? spare);
       if (found !== null) return { projectsKey: found, isNew };
       if (isReadOnly)
         refuse(

@@ -59,7 +59,7 @@ export function openRestic(variables: ResticVariables, state: string, signal: Ab
 }
 
 function reasonIn(stderr: string, variables: ResticVariables): string {
-  let text = stderr.replace(/(https?:\/\/)\S*@/g, '$1');
+  let text = stderr.replace(/(https?:\/\/)\S*@/g, '$1').replace(/(:\/\/[^\s?]*)\?[^\s"]*/g, '$1');
   for (const [name, value] of Object.entries(variables))
     if (/KEY|PASSWORD|SECRET|TOKEN|SAS/.test(name) && value.length > 5)
       text = text.replaceAll(value, '***');
