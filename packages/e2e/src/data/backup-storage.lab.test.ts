@@ -125,6 +125,7 @@ test('[nightly] a copy of the storage on SFTP has the snapshots, and its host ke
 test("[nightly] four changed bytes in the cluster's repository are a problem", async () => {
   const damage = 'printf oops | dd of="$(ls -S */* | head -1)" bs=1 seek=100 conv=notrunc';
   await sh(damage, `${sftp.directory}/cluster/data`);
+  await sftp.start();
   await expect(ctl('backup-storage run')).rejects.toThrow('restic check has failed');
   expect(await ctl('status')).toContain('may be damaged');
 });
