@@ -33,6 +33,8 @@ jobs:
         run: |
           sudo apt-get update
           sudo apt-get install -y debian-archive-keyring
+      - name: Install micromamba, which gets an rclone that serves S3
+        uses: mamba-org/setup-micromamba@v2
       - name: Run all tests
         env:
           DEBIAN_MIRROR: ${{ vars.DEBIAN_MIRROR }}
