@@ -191,6 +191,7 @@ test('a worker changes nothing for anybody, and says where to go', async () => {
     'POST /v1/local/connections',
     'POST /v1/local/images',
     'POST /v1/local/runs',
+    'POST /v1/machines/{id}/metadata-plan',
     'POST /v1/plan',
     'POST /v1/projects/{project}/plan',
     'POST /v1/trees/{digest}/missing',

@@ -118,7 +118,12 @@ async function fromBackup(
   const now = clock.now();
   const staged = await stageSnapshot(place, { snapshot, prefix, server, above: 0, now });
   const { saved } = staged;
-  const contents = await readBackupContents(staged, unpacked, request, now).finally(staged.close);
+  let contents;
+  try {
+    contents = await readBackupContents(staged, unpacked, request, now);
+  } finally {
+    await staged.close();
+  }
   const bundles = unpacked.bundles.map(({ digest }) => digest);
   say(backupHeadline(saved, unpacked, now));
   for (const line of describeBackupContents(saved, unpacked)) say(line);
