@@ -48,7 +48,6 @@ const otherTexts: Exceptions = {
 
 /** These know no wording, work with the text of any version, and only arrange what is shown. */
 const forDisplay: Exceptions = {
-  'data/machine/backup-records.ts': [1, 'removes logins and queries from URLs'],
   'data/operations/step-runner.ts': [1, "indents the lines of a step's error output"],
   'cli/units/verify-unit.ts': [3, "finds the line of a message by the file's own option names"],
   'core/status/unit-problems.ts': [1, 'shows problems as one if only their units differ'],

@@ -120,6 +120,7 @@ export {
   formatResticEnv,
   parseResticEnv,
   resticLocationOf,
+  withoutUrlSecrets,
 } from './data/restic-env.ts';
 export type { ResticVariables } from './data/restic-env.ts';
 export {

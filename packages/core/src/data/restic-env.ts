@@ -81,3 +81,8 @@ function sftpProblem({ SFTP_KEY, SFTP_HOST_KEY = '' }: ResticVariables): string 
     return 'SFTP_HOST_KEY= needs the public key of the server, as "ssh-keyscan HOST" prints it';
   return null;
 }
+
+/** Problems also reach readers and webhooks, so the URLs in restic's errors lose logins and queries. */
+export function withoutUrlSecrets(text: string): string {
+  return text.replace(/:\/\/\S*@/g, '://').replace(/(:\/\/[^\s?]*)\?[^\s"]*/g, '$1');
+}

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tryOrNull } from '@muster/core';
 import type { BackupFault } from '@muster/core';
+import { withoutUrlSecrets } from '@muster/core/recovery';
 
 /** This must agree with backup-record.sh. */
 const directory = '/var/lib/.muster-backups';
@@ -61,10 +62,6 @@ export function backupFaultsOf(records: ReadonlyMap<string, BackupRecord>): Back
   });
 }
 
-/** Problems also reach readers and webhooks, so URLs lose their logins and queries. */
-function redact(message: string): string {
-  return message
-    .replace(/:\/\/\S*@/g, '://')
-    .replace(/(:\/\/[^\s?]*)\?[^\s"]*/g, '$1')
-    .slice(0, maxErrorLength);
+function redact(text: string): string {
+  return withoutUrlSecrets(text).slice(0, maxErrorLength);
 }

@@ -1,4 +1,5 @@
 import { join } from 'node:path';
+import { withoutUrlSecrets } from '@muster/core/recovery';
 import type { ResticVariables } from '@muster/core/recovery';
 import { sftpScript } from '@muster/data';
 import { runProgram } from '@muster/systemd';
@@ -59,10 +60,12 @@ export function openRestic(variables: ResticVariables, state: string, signal: Ab
 }
 
 function reasonIn(stderr: string, variables: ResticVariables): string {
-  let text = stderr.replace(/(https?:\/\/)\S*@/g, '$1').replace(/(:\/\/[^\s?]*)\?[^\s"]*/g, '$1');
+  let text = withoutUrlSecrets(stderr);
   for (const [name, value] of Object.entries(variables))
     if (/KEY|PASSWORD|SECRET|TOKEN|SAS/.test(name) && value.length > 5)
       text = text.replaceAll(value, '***');
   const lines = text.split('\n').map((line) => line.trim());
-  return [...new Set(lines)].filter(Boolean).join('; ').slice(0, maxReasonLength) || 'no answer';
+  // The lines of restic's retries differ only in a duration.
+  const distinct = new Map(lines.map((line) => [line.replace(/[\d.]+m?s\b/g, ''), line]));
+  return [...distinct.values()].filter(Boolean).join('; ').slice(0, maxReasonLength) || 'no answer';
 }

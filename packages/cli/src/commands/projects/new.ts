@@ -49,7 +49,7 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
           `Wrote the project ${project} for https://${host}/:`,
           ...written.map((path) => `  ${path}`),
           '',
-          'Before you run "musterctl apply units":',
+          'Check these, and then run "musterctl apply units":',
           ...[...template.notes.trimEnd().split('\n'), ...steps].map((step) => `- ${step}`),
           `- Unless "musterctl setup" has made it, the cluster needs a proxy: see ${manualPage('docs/guides/https.md')}`,
         ].join('\n'),
