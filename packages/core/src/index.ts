@@ -416,6 +416,7 @@ export {
   imagePinsOf,
   imageReferencesOf,
   imageRepositoryOf,
+  pinnedTagsIn,
   resolveImagePins,
   withImagePins,
 } from './quadlet/pinned-images.ts';

@@ -121,7 +121,13 @@ export function createPodman(context: DaemonContext): Podman {
   const log = context.log.child({ component: 'agent' });
   const store = openNumberMapFile(join(config.state, 'images.json'), log);
   const cleanup = { store, openView: () => registry.units.cluster(), clock, log };
-  return new Podman({ manager: config.agent.manager, env, directory: config.runtime, cleanup });
+  return new Podman({
+    manager: config.agent.manager,
+    env,
+    directory: config.runtime,
+    stateDirectory: config.state,
+    cleanup,
+  });
 }
 
 function connectSystemd({ config, metrics, env, clock, log }: DaemonContext) {

@@ -29,7 +29,12 @@ export function createExecRunner(
     log: log.child({ component: 'runs' }),
     directory: config.runtime,
     // podman's generator empties its output directory, so the agent's cannot be shared.
-    containers: new Podman({ manager, env, directory: join(config.runtime, 'run-generator') }),
+    containers: new Podman({
+      manager,
+      env,
+      directory: join(config.runtime, 'run-generator'),
+      stateDirectory: config.state,
+    }),
     quadletText: async (unit, hash) => {
       const text = await storedText(hash);
       if (bundlesNamedIn(text).length === 0) return text;

@@ -20,6 +20,7 @@ import { decideRouteHostClaim } from '../routes/decide-claim.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
 import { isClaimedByProject } from './next-revision.ts';
+import { olderImageRefusals } from './older-images.ts';
 import type { RolloutForecast } from './placements.ts';
 import { containerCheck } from '../units/container-refusals.ts';
 import { onceOptionProblem } from '../units/once-files.ts';
@@ -46,6 +47,7 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(strandedRenamedUnits(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
+    ...firstFewSentences(olderImageRefusals(draft), (each) => each),
     ...(containerCheckOfRevision(draft)?.(draft.snapshot) ?? []),
     ...(draft.next.isNeeded
       ? decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals

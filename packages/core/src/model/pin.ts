@@ -19,6 +19,8 @@ export interface StickyPin {
   /** The project that destroyed the unit last, and still owns its `data`, as in `UnitFacts`. */
   readonly project?: string;
   readonly data?: readonly string[];
+  /** The tags that had a `PinnedImage=` then. On the machine, they may name older images. */
+  readonly pinnedTags?: readonly string[];
   readonly modRevision: Revision;
 }
 

@@ -1,4 +1,4 @@
-import { optionValues } from '../unit-file/parser.ts';
+import { optionValues, tryParseUnitFile } from '../unit-file/parser.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
 import { unquote } from './stored-text.ts';
 
@@ -25,6 +25,10 @@ export function imagePinsOf(file: UnitFile): ImagePin[] {
     const [, tag, digest] = /^(\S+)@(sha256:[0-9a-f]{64})$/.exec(value) ?? [];
     return tag && digest ? { tag, digest, restarts: imageReferencesOf(file).includes(value) } : [];
   });
+}
+
+export function pinnedTagsIn(text: string | undefined): string[] {
+  return imagePinsOf(tryParseUnitFile(text) ?? { options: [] }).map(({ tag }) => tag);
 }
 
 /** Returns the options with exactly these pins. A pin whose tag the file lacks is dropped. */

@@ -34,9 +34,13 @@ async function pushApp(version: string): Promise<string> {
     Healthcheck: { Test: ['CMD-SHELL', 'x=/index.html; test -s "$x"'], Interval: 5e9 },
   };
   const rootfs = { type: 'layers', diff_ids: ['sha256:LAYER'] };
+  const history = [
+    { created_by: 'COPY . /' },
+    { created_by: 'HEALTHCHECK &{...}', empty_layer: true },
+  ];
   const architecture = process.arch.replace('x64', 'amd64');
   await putFiles(lab, 1, {
-    '/srv/config': JSON.stringify({ architecture, os: 'linux', config, rootfs }),
+    '/srv/config': JSON.stringify({ architecture, os: 'linux', config, rootfs, history }),
   });
   return sh(`set -e; cd "$(mktemp -d -p /var/tmp)"; mkdir -p bin blobs/sha256
     blob() {
@@ -171,6 +175,28 @@ describe('[nightly]', () => {
     await sh(`podman tag old ${app.image}`);
     await apply('jobs', { site: web }, '--prune');
     expect(await inside('jobs-site', 'cat /index.html')).toBe('new');
+  });
+
+  test('the data of a pinned image do not get the older one after a destroy', async () => {
+    const db = { ...common, image: app.image, volumes: ['store:/data'] };
+    const deploy = async (services: object, flags = ''): Promise<string> => {
+      const file = JSON.stringify({ name: 'kept', services, volumes: { store: {} } });
+      await putFiles(lab, 1, { '/srv/kept/compose.yaml': file });
+      return ctl(`apply --yes --timeout 200 ${flags} /srv/kept`);
+    };
+    const refusal = 'apply with --pull, or say --force';
+    await pushApp('newer');
+    await deploy({ db }, '--pull');
+    await ctl('destroy --yes --project kept');
+    await expect(deploy({ renamed: db })).rejects.toThrow(refusal);
+    await expect(deploy({ db })).rejects.toThrow(refusal);
+    await deploy({ db }, '--pull');
+    expect(await inside('kept-db', 'cat /index.html')).toBe('newer');
+    await ctl('destroy --yes kept-db');
+    await expect(deploy({ db })).rejects.toThrow(refusal);
+    await deploy({ db }, '--force');
+    await ctl('destroy --yes --project kept');
+    expect(await ctl('plan /srv/kept')).not.toContain(refusal);
   });
 
   test('a private registry takes its login from a secret, also for a Quadlet file', async () => {

@@ -16,6 +16,7 @@ const clusterFiles = [
   'kept.json',
   'ports.json',
   'images.json',
+  'image-checks',
   'up.json',
   'isolation.json',
   'firewall.json',

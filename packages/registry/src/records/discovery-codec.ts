@@ -38,6 +38,7 @@ const pinCodec = namedCodec<StickyPin, 'unit'>('unit', {
   inheritedFrom: field.optional(field.texts),
   project: field.optional(field.text),
   data: field.optional(field.texts),
+  pinnedTags: field.optional(field.texts),
 });
 
 export const parsePin = pinCodec.parse;

@@ -4,6 +4,7 @@ import {
   groupBy,
   templateOrName,
   unitsWaitingForOrder,
+  pinnedTagsIn,
   pinsOfRenamedUnits,
   isDroppedByRevision,
   isInUnfinishedChange,
@@ -121,10 +122,14 @@ export function nextRolloutStep(
 /** Notes in a sticky unit's pin whose data stay behind, before the unit is destroyed. */
 function dataOwnerWrite(snapshot: ClusterSnapshot, project: string, unit: Unit): StickyPinWrite[] {
   const pin = snapshot.pins.get(unit.name);
+  if (pin === undefined) return [];
   const { data } = unitFactsIn(snapshot, unit.name, unit.hash);
-  const isNoted = pin?.project === project && pin.data?.join() === data.join();
-  if (pin === undefined || data.length === 0 || isNoted) return [];
-  return [{ unit: unit.name, pin: { ...pin, project, data }, expect: pin.modRevision }];
+  const pinnedTags = pinnedTagsIn(snapshot.files.get(unit.hash));
+  const areTagsNoted = (pin.pinnedTags ?? []).join() === pinnedTags.join();
+  const isNoted = pin.project === project && pin.data?.join() === data.join();
+  if (areTagsNoted && (data.length === 0 || isNoted)) return [];
+  const noted = { ...pin, project, data, ...(!areTagsNoted && { pinnedTags }) };
+  return [{ unit: unit.name, pin: noted, expect: pin.modRevision }];
 }
 
 /** Runs are forgotten only when all units have ended, or the end of a run would be stored again. */

@@ -1,7 +1,8 @@
-import { readFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { lastOption, neededImages } from '@muster/core';
-import type { UnitFile } from '@muster/core';
+import type { Mutex, NeededImage, UnitFile } from '@muster/core';
+import { replaceFile } from '../files/replace-file.ts';
 import type { RunPodman } from './inspect-container.ts';
 
 /** An image's `HEALTHCHECK`. The times are in nanoseconds. */
@@ -13,6 +14,23 @@ interface ImageCheck {
   readonly Retries?: number;
 }
 
+interface Inspected {
+  readonly Id: string;
+  readonly ManifestType?: string;
+  readonly Healthcheck?: ImageCheck;
+  readonly History?: readonly { readonly created_by?: string }[] | null;
+}
+
+interface CheckSource {
+  readonly podman: RunPodman;
+  /** Runs podman without a timeout, and without holding up other commands. */
+  readonly slowPodman: RunPodman;
+  /** Serializes exports, so that units with the same image share one. */
+  readonly exports: Mutex;
+  /** Keeps the check of each exported image. */
+  readonly directory: string;
+}
+
 /**
  * Writes the image's `HEALTHCHECK` into a Compose service that asks for it. podman ignores that of
  * an image in OCI format, and cannot adjust that of any image. The image must be on the machine.
@@ -20,12 +38,12 @@ interface ImageCheck {
 export async function withImageCheck(
   unit: string,
   file: UnitFile,
-  podman: RunPodman,
+  source: CheckSource,
 ): Promise<UnitFile> {
   if (lastOption(file, 'X-Compose', 'ImageCheck') === null) return file;
   const [image] = neededImages(file, unit);
   if (image === undefined || lastOption(file, 'Container', 'HealthCmd') !== null) return file;
-  const check = await readImageCheck(image.name, (...args) => podman(...image.globalArgs, ...args));
+  const check = await readImageCheck(image, source);
   const [kind, ...words] = check.Test ?? [];
   if (words.length === 0) return file;
   const texts = kind === 'CMD' ? words : ['/bin/sh', '-c', ...words];
@@ -43,16 +61,41 @@ export async function withImageCheck(
   return { options: [...file.options, ...added] };
 }
 
-async function readImageCheck(name: string, podman: RunPodman): Promise<ImageCheck> {
-  const [image]: [
-    { Id: string; Healthcheck?: ImageCheck; GraphDriver?: { Data?: { UpperDir?: string } } },
-  ] = JSON.parse(await podman('image', 'inspect', '--', name));
-  const layer = image.GraphDriver?.Data?.UpperDir;
-  if (image.Healthcheck || !layer) return image.Healthcheck ?? {};
-  // No command of podman prints the whole configuration. In a storage with another layout, the
-  // service runs without the check.
-  const path = join(layer, '../../../overlay-images', image.Id, `=${btoa(`sha256:${image.Id}`)}`);
-  const text = await readFile(path, 'utf8').catch(() => '{}');
-  const { config }: { config?: { Healthcheck?: ImageCheck } } = JSON.parse(text);
-  return config?.Healthcheck ?? {};
+async function readImageCheck(
+  { name, globalArgs }: NeededImage,
+  source: CheckSource,
+): Promise<ImageCheck> {
+  const [image]: [Inspected] = JSON.parse(
+    await source.podman(...globalArgs, 'image', 'inspect', '--', name),
+  );
+  const mayHideCheck =
+    image.ManifestType === 'application/vnd.oci.image.manifest.v1+json' &&
+    image.History?.some((step) => /\bHEALTHCHECK /.test(step.created_by ?? ''));
+  if (image.Healthcheck || !mayHideCheck) return image.Healthcheck ?? {};
+  const path = join(source.directory, image.Id);
+  return source.exports.run<ImageCheck>(async () => {
+    const known = await readFile(path, 'utf8').catch(() => '');
+    if (known !== '') return JSON.parse(known);
+    const check = await exportCheck(image.Id, (...args) =>
+      source.slowPodman(...globalArgs, ...args),
+    );
+    await mkdir(source.directory, { recursive: true, mode: 0o700 });
+    replaceFile(path, JSON.stringify(check), { temporary: `${path}.tmp`, mode: 0o600 });
+    return check;
+  });
+}
+
+/** No command of podman prints an image's whole configuration, but an export contains it. */
+async function exportCheck(id: string, podman: RunPodman): Promise<ImageCheck> {
+  // An image may be too large for /tmp, which is often in memory.
+  const directory = await mkdtemp('/var/tmp/muster-image-');
+  try {
+    await podman('save', '--quiet', '--format=oci-dir', '--uncompressed', '-o', directory, id);
+    // The OCI specification defines an image's ID as the digest of its configuration.
+    const text = await readFile(join(directory, 'blobs/sha256', id), 'utf8');
+    const { config }: { config?: { Healthcheck?: ImageCheck } } = JSON.parse(text);
+    return config?.Healthcheck ?? {};
+  } finally {
+    await rm(directory, { recursive: true, force: true });
+  }
 }

@@ -29,6 +29,8 @@ import type { ProgramOptions, ProgramResult } from '../programs/run-program.ts';
 interface PodmanOptions extends ManagerContext {
   /** musterd's runtime directory. */
   readonly directory: string;
+  /** Keeps the checks of images across reboots. The default is `directory`. */
+  readonly stateDirectory?: string;
   /** Where to look for podman's generator. The default is systemd's generator directories. */
   readonly generatorPaths?: readonly string[];
   /** Without this, pulled images are neither recorded nor removed. */
@@ -47,6 +49,7 @@ export class Podman implements ContainerRuntime, ImageInspector {
   readonly #turns = new Mutex();
   /** Inspections have their own queue, so that they delay only the starts that need one. */
   readonly #queries = new Mutex();
+  readonly #exports = new Mutex();
   readonly #pulls: ImagePuller;
   /** Serializes loads, so that a template's instances reuse the image that the first has loaded. */
   readonly #loads = new Mutex();
@@ -69,17 +72,20 @@ export class Podman implements ContainerRuntime, ImageInspector {
       options.cleanup && new PulledImages(options.cleanup, (...args) => this.#run(args));
   }
 
-  generate({ unit, hash, text }: QuadletSource): Promise<string> {
+  async generate({ unit, hash, text }: QuadletSource): Promise<string> {
     const { manager, generatorPaths: paths = quadletGeneratorPaths(manager) } = this.#options;
     const options = {
       ...this.#command,
       paths,
       directory: join(this.#options.directory, 'quadlet'),
     };
+    const stored = await withImageCheck(unit, withEnvironmentAliases(unit, text), {
+      podman: (...args) => this.#run(args),
+      slowPodman: (...args) => runPodman(args, { ...this.#command, timeoutMs: Infinity }),
+      exports: this.#exports,
+      directory: join(this.#options.stateDirectory ?? this.#options.directory, 'image-checks'),
+    });
     return this.#turns.run(async () => {
-      const stored = await withImageCheck(unit, withEnvironmentAliases(unit, text), (...args) =>
-        this.#run(args),
-      );
       const file = (await this.networks?.adapt(unit, stored)) ?? stored;
       return runQuadletGenerator({ unit, hash, file }, options);
     });
@@ -148,10 +154,8 @@ export class Podman implements ContainerRuntime, ImageInspector {
     await (pulled?.track(image.source, pull) ?? pull());
   }
 
-  async #run(args: readonly string[]): Promise<string> {
-    const ran = await this.#queries.run(() => runProgram(['podman', ...args], this.#command));
-    if (ran.status === 0) return ran.stdout;
-    throw new PodmanError(`podman ${args.join(' ')}: ${pullFailureReason(ran.errorText)}`);
+  #run(args: readonly string[]): Promise<string> {
+    return this.#queries.run(() => runPodman(args, this.#command));
   }
 
   /** Returns whether podman has the image. False on an error, which the next pull then reports. */
@@ -166,6 +170,12 @@ export class Podman implements ContainerRuntime, ImageInspector {
     this.#questions.set(key, answer);
     return answer;
   }
+}
+
+async function runPodman(args: readonly string[], options: ProgramOptions): Promise<string> {
+  const ran = await runProgram(['podman', ...args], options);
+  if (ran.status === 0) return ran.stdout;
+  throw new PodmanError(`podman ${args.join(' ')}: ${pullFailureReason(ran.errorText)}`);
 }
 
 /**
