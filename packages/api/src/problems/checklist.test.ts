@@ -72,3 +72,14 @@ test('items are dismissed by their codes, until the list is emptied', async () =
   expect(await dismissedAfter({ dismiss: ['all'] })).toHaveLength(3);
   expect(await dismissedAfter({ dismiss: [] })).toEqual([]);
 });
+
+test('the advice for a Compose project names its service and its syntax', async () => {
+  for (const unit of ['wiki-db.service', 'wiki-compose.target']) {
+    made.addUnit(unit, 0, { fleet: 'Sticky=yes\n[X-Compose]\nService=db' });
+    made.api.cluster.store.put(`/muster/home/${unit}`, JSON.stringify({ machine: idOf(0) }));
+  }
+  expect(await item('data')).toMatchObject({
+    title: 'a backup of wiki-db.service',
+    remedy: expect.stringContaining('x-muster'),
+  });
+});

@@ -239,11 +239,24 @@ function droppedUnits(basis: Basis, recounted: ReadonlySet<string>): Map<string,
   const generated = [...(names.length === 0 ? [] : wanted.keys())]
     .filter((name) => name.endsWith('.service') && backedUpDirectories(snapshot, name).length > 0)
     .flatMap((name) => Object.values(backupUnitsOf(name)));
-  return new Map(
-    names
-      .sort()
-      .map((name) => [name, prune === true || generated.includes(name) ? 'last' : 'never']),
-  );
+  const isRemoved = (name: string): boolean =>
+    prune === true || generated.includes(name) || isSurplusReplica(basis, wanted, name);
+  return new Map(names.sort().map((name) => [name, isRemoved(name) ? 'last' : 'never']));
+}
+
+/**
+ * Whether a dropped unit belongs to a Compose service that stays, with another number of replicas.
+ * It needs no `--prune`, because it would keep answering under the service's name with an old file.
+ */
+export function isSurplusReplica(
+  { snapshot, last }: Pick<Basis, 'snapshot' | 'last'>,
+  wanted: ReadonlyMap<string, WantedUnit>,
+  name: string,
+): boolean {
+  const hash = (snapshot.units.get(name) ?? last?.units.get(name))?.hash ?? '';
+  if (snapshot.files.get(hash)?.includes('\n[X-Compose]\n') !== true) return false;
+  const stem = name.replace(/(?:@\d*)?\.service$/, '');
+  return wanted.has(`${stem}.service`) || wanted.has(`${stem}@.service`);
 }
 
 function differs(

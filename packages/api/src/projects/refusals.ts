@@ -19,7 +19,7 @@ import { olderVersionProblem, unsupportedOptionProblem } from '../http/assert-su
 import { decideRouteHostClaim } from '../routes/decide-claim.ts';
 import { routeCheckInputOfRevision } from '../routes/routing-change.ts';
 import type { RevisionDraft } from './draft.ts';
-import { isClaimedByProject } from './next-revision.ts';
+import { isClaimedByProject, isSurplusReplica } from './next-revision.ts';
 import { olderImageRefusals } from './older-images.ts';
 import type { RolloutForecast } from './placements.ts';
 import { containerCheck } from '../units/container-refusals.ts';
@@ -210,7 +210,8 @@ function tooMany(draft: RevisionDraft, first: ReadonlySet<string>): string | nul
   // An older leader would stop all renamed units at once, so they count as destroyed.
   const mayEndAtOnce = first.size > 0 && machinesTooOldFor(snapshot, 'checks').length > 0;
   const renamed = mayEndAtOnce ? 0 : renamedCount(draft);
-  const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamed;
+  const replicas = destroyed.filter((name) => isSurplusReplica(draft, next.units, name)).length;
+  const allowed = request.most ?? Math.max(fewUnits, own.length / 2) + renamed + replicas;
   if (count <= allowed) return null;
   const limit = request.most ?? 'half';
   return `${count} of the ${own.length} units of ${project.name} would be destroyed, which is more than ${limit}: if that is right, say --most ${count}`;

@@ -144,7 +144,7 @@ function imageWarnings(file: UnitFile, section: string): string[] {
       full !== image &&
       `Image=${image} names no registry, so podman may not find it: for Docker Hub, write ${full}`,
     (!isFixed || image.endsWith(':latest')) &&
-      `Image=${image} may be another image on the next machine: write a version, or what "podman image inspect --format '{{index .RepoDigests 0}}' ${image}" prints`,
+      `Image=${image} may be another image on the next machine: write a version, or pin it with "musterctl apply --pull"`,
   ].filter((warning) => warning !== false);
 }
 

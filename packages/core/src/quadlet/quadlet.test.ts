@@ -28,7 +28,7 @@ test.each([
 });
 
 test.each([
-  ['Image=r.test:5000/web', 'may be another image'],
+  ['Image=r.test:5000/web', 'apply --pull'],
   ['Image=a.image\n[X-File a.image Image]\nImage=r.test/web:latest', 'may be another image'],
   ['Image=web:${TAG}', 'not pulled before'],
   ['ContainerName=web', 'write web-%i'],

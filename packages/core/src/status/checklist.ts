@@ -75,14 +75,22 @@ function missingDataBackups(snapshot: ClusterSnapshot): MissingItem | null {
   const sticky = [...snapshot.pins.keys()].filter((unit) => factsOf(unit).isSticky).sort();
   const withOption = sticky.filter((unit) => factsOf(unit).backup !== null);
   const covered = new Set(withOption.flatMap((unit) => unitsTiedTo(snapshot, unit)));
-  const withoutOption = sticky.filter((unit) => !covered.has(unit));
+  const isCompose = (unit: string): boolean =>
+    snapshot.files.get(snapshot.units.get(unit)?.hash ?? '')?.includes('[X-Compose]\n') === true;
+  // The target of a Compose project is sticky only because its services are.
+  const withoutOption = sticky.filter(
+    (unit) => !covered.has(unit) && !unit.endsWith('-compose.target'),
+  );
   const withoutStorage = withOption.filter((unit) => !hasBackupStorage(snapshot, unit));
   if (withoutOption.length + withoutStorage.length === 0) return null;
+  const options = withoutOption.every(isCompose)
+    ? '"x-muster: { Backup: daily, BackupStop: yes }" to the service'
+    : 'Backup=daily and BackupStop=yes to [X-Fleet]';
   return {
     title: `a backup of ${shortList([...withoutOption, ...withoutStorage])}`,
     remedy:
       withoutOption.length > 0
-        ? 'add Backup=daily and BackupStop=yes to [X-Fleet], and run musterctl apply'
+        ? `add ${options}, and run musterctl apply`
         : `${setup} --backup restic.env`,
   };
 }
