@@ -12,11 +12,11 @@ const minuteMs = 60_000;
 let cluster: PackageCluster;
 
 /** Starts a cluster with two instances of `app@`, and publishes a version of its package. */
-async function begin(version: string, machines = 3): Promise<void> {
+async function begin(version: string, machines = 3, file = service): Promise<void> {
   cluster = new PackageCluster(machines);
   await cluster.start();
   for (const name of machines === 1 ? ['app@1'] : ['app@1', 'app@2'])
-    await cluster.write(`${name}.service`, service);
+    await cluster.write(`${name}.service`, file);
   cluster.archive.set('app', version);
 }
 
@@ -307,7 +307,8 @@ test.each([
 ])(
   'if a service crashed after 70 s before, and now after each %d ms, the rollout is %s',
   async (ms, stage) => {
-    await begin('2');
+    // The fake systemd would count all starts towards its limit, and not only those of 10 s.
+    await begin('2', 3, `[Unit]\nStartLimitIntervalSec=0\n${service}`);
     await crashAfter(70_000);
     await turnOn({ soakMs: 8 * minuteMs });
     await untilSoaking();
