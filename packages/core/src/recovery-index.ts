@@ -1,6 +1,6 @@
 /* `@muster/core/recovery` has everything about the health of servers, and about restores. */
 
-export { unitsInBackup } from './acceptance/backup-contents.ts';
+export { unitAppliedAt, unitsInBackup } from './acceptance/backup-contents.ts';
 export type { BackupContents } from './acceptance/backup-contents.ts';
 export { undosPendingInHold, revisionRequestedAt } from './acceptance/pending-undos.ts';
 export {

@@ -10,6 +10,7 @@ import {
   unitsTiedTo,
 } from '@muster/core';
 import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
+import { unitAppliedAt } from '@muster/core/recovery';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -60,9 +61,18 @@ export function planDataRestore(
     sticky,
     directories,
     omitted: dataOutside(snapshot, units, directories),
+    finishedJobs: finishedJobsBeside(snapshot, name),
     images: units.flatMap((unit) => diskImageOf(currentFileOf(snapshot, unit), unit) ?? []),
     restoreCommand: policy.restoreCommand,
   };
+}
+
+function finishedJobsBeside(snapshot: ClusterSnapshot, unit: string) {
+  const own = snapshot.units.get(unit)?.project?.name;
+  return [...snapshot.units.values()]
+    .filter(({ name, project }) => project?.name === own && snapshot.runs.has(name))
+    .filter(({ name }) => currentFactsOf(snapshot, name).isOnce)
+    .map((job) => ({ unit: job.name, at: unitAppliedAt(snapshot, job) }));
 }
 
 /** Asks the scheduler where it would put the units if they were new, or pinned to `machine`. */

@@ -80,6 +80,7 @@ export async function restoreData(
       id === 'empty'
         ? id
         : await showSnapshot(context, { ...wish, ...options, snapshot: id }, plan);
+    if (id === 'empty') warnOfJobsAfter(context, plan, 0);
     const what = id === 'empty' ? 'without data' : 'with these data';
     await confirm(terminal, wish, `Stop ${unit}, and put it on ${hostname} ${what}?`);
   }
@@ -118,5 +119,18 @@ async function showSnapshot(
   for (const { saved, path } of source ? directories : [])
     say(`Its ${publicStatePath(saved)} replaces ${publicStatePath(path)}.`);
   for (const path of missing) say(`warning: it does not contain ${path}`);
+  // The data of another unit may lack a migration, however new they are.
+  warnOfJobsAfter(context, plan, source ? 0 : chosen.at);
   return chosen.id;
+}
+
+function warnOfJobsAfter(
+  { terminal }: CommandContext,
+  plan: DataRestorePlanBody,
+  time: number,
+): void {
+  for (const { unit } of plan.finishedJobs?.filter(({ at }) => at > time) ?? [])
+    terminal.printError(
+      `warning: ${unit} does not run again by itself: if it migrates these data, run "musterctl restart ${unit}" afterwards`,
+    );
 }

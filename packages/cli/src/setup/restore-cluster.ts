@@ -69,7 +69,7 @@ export async function restoreCluster(
   const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
   assertMembersPresent(hosts, present);
   const musterctl = await logInToRestored(setup, present);
-  await resumeCluster(setup, plan.contents);
+  await resumeCluster(setup, plan);
   for (const { host } of hosts) await host.change('end-restore');
   warn(context, restoreWarnings(plan.contents, plan.snapshots));
   context.terminal.print(
@@ -197,7 +197,10 @@ async function logInToRestored(
 }
 
 /** Ends the scheduling pause, and restores the data. One unit's failure does not stop the others. */
-async function resumeCluster(setup: Restoration, contents: BackupContents): Promise<void> {
+async function resumeCluster(
+  setup: Restoration,
+  { contents, snapshots }: RestorePlan,
+): Promise<void> {
   const { context, first, storage, newPackages, trialProjects, step } = setup;
   const { host } = first;
   const run = (text: string, args: readonly string[], input = '') =>
@@ -226,7 +229,13 @@ async function resumeCluster(setup: Restoration, contents: BackupContents): Prom
   for (const unit of work.restore)
     await host
       .change('restore-data', { args: [unit], onLine: step(host, `restoring the data of ${unit}`) })
-      .catch(noteFailure);
+      .catch((error: unknown) => {
+        noteFailure(error);
+        if (!snapshots.has(unit))
+          failures.push(
+            `If ${unit} was never backed up, start it without data: musterctl data restore --empty ${unit}`,
+          );
+      });
   if (work.forget.length > 0)
     await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
       noteFailure,

@@ -83,7 +83,7 @@ export function unitsInBackup(records: ClusterSnapshot, now: number): UnitsInBac
       .map((job) => ({
         unit: job.name,
         project: projectOf(job.name),
-        at: appliedAt(records, job),
+        at: unitAppliedAt(records, job),
       })),
   };
 }
@@ -97,7 +97,10 @@ function machineOptions(records: ClusterSnapshot, unit: string): string[] {
 }
 
 /** The revision is preferred, because a stop or start changes the unit's own time too. */
-function appliedAt({ projectRevisions }: ClusterSnapshot, { project, origin }: Unit): number {
+export function unitAppliedAt(
+  { projectRevisions }: ClusterSnapshot,
+  { project, origin }: Unit,
+): number {
   const revision = project && projectRevisions.get(project.name)?.get(project.revision);
   return revision?.origin.at ?? origin.at ?? 0;
 }

@@ -232,3 +232,10 @@ describe('a unit with BackupStop=yes', () => {
     ]);
   });
 });
+
+test('the plan of a restore names the migrations that will not run again', async () => {
+  const file = '[Service]\nType=oneshot\nExecStart=/bin/sleep 1\n[X-Fleet]\nOnce=yes\n';
+  await cluster.apply({ units: [db, web, { ...service('migrate'), file }] });
+  const plan = planDataRestore(await cluster.snapshot(), createExplainer(), db.name, undefined);
+  expect(plan.finishedJobs).toMatchObject([{ unit: 'migrate.service' }]);
+});

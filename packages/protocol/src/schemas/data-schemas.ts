@@ -73,6 +73,12 @@ export const dataRestorePlanResponse = Type.Object({
   sticky: stringList('Those of them that get a pin.'),
   directories: stringList('The directories that are backed up.'),
   omitted: stringList('The other data of the units.'),
+  finishedJobs: Type.Optional(
+    objectList('The jobs of the project with `Once=yes`, which do not run again.', {
+      unit: Type.String(),
+      at: Type.Number({ description: 'When its version was applied, in ms since the epoch.' }),
+    }),
+  ),
   images: objectList('The images of `DiskMax=`, by mount point.', {
     path: Type.String(),
     bytes: uint(),
