@@ -234,6 +234,8 @@ export type {
   PackageChange,
   PackageReport,
   PackageUpdates,
+  SkippedVersion,
+  UsualCrash,
 } from './model/package-updates.ts';
 export { usageSampleCacheMs, usageBetweenSamples } from './model/usage.ts';
 export type { CopyUsage, CgroupCounters, UsageSample } from './model/usage.ts';

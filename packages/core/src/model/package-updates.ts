@@ -22,13 +22,13 @@ export interface PackageChange {
 }
 
 /** Stands for the binary packages of a source package that have this version. */
-interface SkippedVersion {
+export interface SkippedVersion {
   readonly source: string;
   readonly version: string;
 }
 
 /** A template or unit that has crashed without new packages. */
-interface UsualCrash {
+export interface UsualCrash {
   readonly service: string;
   /** How long it runs between two crashes, as far as that is known. */
   readonly afterMs: number;

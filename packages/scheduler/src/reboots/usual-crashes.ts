@@ -1,7 +1,5 @@
 import { templateOrName } from '@muster/core';
-import type { ClusterSnapshot, PackageUpdates } from '@muster/core';
-
-type UsualCrash = NonNullable<PackageUpdates['usualCrashes']>[number];
+import type { ClusterSnapshot, PackageUpdates, UsualCrash } from '@muster/core';
 
 /** Moves and reboots erase a crash from its unit's state, so the record keeps it for this long. */
 const rememberMs = 30 * 86_400_000;
