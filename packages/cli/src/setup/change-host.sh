@@ -213,7 +213,7 @@ set_certificates() {
   local authority=$1 directory=/run/muster-setup-proxy
   install -d -m 0700 "$directory"
   cd "$directory"
-  musterctl cat proxy.service | grep -v '^Certificates=' >proxy.service
+  musterctl cat proxy | grep -v '^Certificates=' >proxy.service
   printf '[X-Fleet]\nCertificates=%s\n' "$authority" >>proxy.service
   musterctl apply --yes --project proxy .
 }
