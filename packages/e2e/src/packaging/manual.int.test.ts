@@ -26,7 +26,7 @@ async function render(file: string): Promise<string> {
 describe.each([
   ['musterctl', 1, 'generated/musterctl', ['SYNOPSIS', 'GLOBAL OPTIONS', '   musterctl apply']],
   ['musterd', 8, 'generated/musterd', ['SYNOPSIS', 'OPTIONS', 'SIGNALS', 'FILES']],
-  ['muster.unit', 5, 'unit-options', ['SYNTAX', 'HEALTH CHECKS', '   Files=']],
+  ['muster.unit', 5, 'unit-options', ['SYNTAX', 'HEALTH CHECKS', '   Files=', '   Route=']],
 ])('%s(%d)', (name, section, source, headings) => {
   const file = `share/man/man${section}/${name}.${section}.gz`;
 
@@ -63,6 +63,7 @@ test('a man page keeps text that means something to roff', async () => {
   const prose = [".dot, 'quote', a_b_c, 2^3 and é…", "'tis C:\\new --flag"];
   const code = ['.dot \\', "  .indented 'a' `b` ~/é --flag", "'quote", '## comment [a](b)'];
   mkdirSync(`${usr}/docs/reference`, { recursive: true });
+  writeFileSync(`${usr}/docs/reference/ingress-options.md`, '');
   writeFileSync(
     `${usr}/docs/reference/unit-options.md`,
     ['# Title', ...prose, ['```sh', ...code, '```\n'].join('\n')].join('\n\n'),
