@@ -33,6 +33,8 @@ export function leftDataWarnings(
   const to = placement?.machines[0];
   const eviction = to === undefined ? null : evictionWarning(snapshot, unit, to);
   if (eviction !== null) return [eviction];
+  // The loss of Sticky= has a warning of its own.
+  if (pin !== undefined && !after.isSticky) return [];
   const dropped = before.dataToKeep.filter(
     (path) => !after.data.some((kept) => directoryContains(publicStatePath(kept), path)),
   );

@@ -24,6 +24,9 @@ beforeEach(async () => {
   }
 });
 
+/** The first read of a drain is its plan, before it has begun. */
+const drainProgress = '/drain[^]*GET \\S*/drain';
+
 /** Starts a verb, and resolves when it has begun to follow its operation with this request. */
 async function begin(request: string, ...args: string[]): Promise<Following> {
   const following = new Following(cli(), ['--debug', ...args]);
@@ -45,7 +48,7 @@ async function endAfterOutage(following: Following, meanwhile: () => Promise<unk
 
 test('drain waits through a restart of musterd', async () => {
   const { store } = cli().cluster;
-  const end = await endAfterOutage(await begin('/drain', 'drain', m1), async () => {
+  const end = await endAfterOutage(await begin(drainProgress, 'drain', m1), async () => {
     for (const name of ['a.service', 'b.service']) await place(name, m1, m2);
     const record = JSON.parse(store.value(drainKey) ?? '');
     store.put(drainKey, JSON.stringify({ ...record, task: { ...record.task, state: 'drained' } }));
@@ -80,7 +83,7 @@ test('a rebalance that was stopped during the outage is not called done', async 
 });
 
 test('Ctrl-C ends the waiting during an outage', async () => {
-  const following = await begin('/drain', 'drain', m1);
+  const following = await begin(drainProgress, 'drain', m1);
   await cli().restartServer(async () => {
     await following.until('waiting on');
     expect(await following.interrupt()).toBe(130);
