@@ -99,7 +99,7 @@ test('with a musterd that cannot list problems, status prints all its other line
   older.close();
   expect(text).toEqual({
     status: 0,
-    out: (await status()).out.split('  What is wrong:')[0],
+    out: (await status()).out.split('  Not set up:')[0],
     err: '',
   });
   expect(JSON.parse(json.out)).not.toHaveProperty('causes');
