@@ -11,7 +11,8 @@ const djangoPackages = [
   'python3-django',
   'python3-gunicorn',
   'python3-whitenoise',
-  'python3-psycopg', 'libjs-jquery',
+  'python3-psycopg',
+  'libjs-jquery',
 ];
 
 /** The first three lines fit only the laptop. */
