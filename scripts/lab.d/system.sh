@@ -5,7 +5,7 @@
 SYSTEMS=/var/cache/muster-lab
 SYSTEM_NAMES=(trixie sid podman ha bare-bookworm bare-trixie)
 # The system `ha` is a copy of trixie with these packages, whose dependencies debootstrap cannot resolve.
-SYSTEM_HA_PACKAGES=(patroni python3-etcd postgresql keepalived restic curl iputils-arping)
+SYSTEM_HA_PACKAGES=(patroni python3-etcd postgresql keepalived restic curl iputils-arping pgbackrest)
 # Roots of other recipes may belong to other checkouts. They are removed after this many unused days.
 SYSTEM_UNUSED_DAYS=14
 
@@ -23,11 +23,11 @@ system_recipe() {
   fi
   if [[ $1 == podman ]]; then
     printf '%s\n' --variant=minbase \
-      --include=systemd,systemd-sysv,dbus,libnss-systemd,dbus-user-session,libpam-systemd,nodejs,iproute2,procps,ca-certificates,podman,crun,netavark,aardvark-dns,catatonit,nftables,uidmap,busybox-static,docker-registry,haproxy,rsync,restic,e2fsprogs,sqlite3 trixie
+      --include=systemd,systemd-sysv,dbus,libnss-systemd,dbus-user-session,libpam-systemd,nodejs,iproute2,procps,ca-certificates,podman,crun,netavark,aardvark-dns,catatonit,nftables,uidmap,busybox-static,docker-registry,haproxy,rsync,restic,e2fsprogs,sqlite3,wireguard-tools,wireguard-go trixie
     return
   fi
   printf '%s\n' --variant=minbase \
-    --include=systemd,systemd-sysv,dbus,libnss-systemd,libpam-systemd,nodejs,etcd-server,iproute2,procps,ca-certificates,haproxy,pebble,nftables,rsync "$1"
+    --include=systemd,systemd-sysv,dbus,libnss-systemd,libpam-systemd,nodejs,etcd-server,iproute2,procps,ca-certificates,haproxy,pebble,nftables,rsync,wireguard-tools,wireguard-go "$1"
 }
 
 # Prints the directory of a root. Its name depends on the recipe.
