@@ -14,7 +14,8 @@ import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { freePort, TestDaemon } from './testing/test-daemon.ts';
+import { TestDaemon } from './testing/test-daemon.ts';
+import { freePort } from '../../registry/src/testing/free-port.ts';
 
 jest.setTimeout(60_000);
 

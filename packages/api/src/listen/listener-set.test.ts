@@ -12,6 +12,7 @@ import type { TlsMaterial } from '../http/peers.ts';
 import { makeTls } from '../testing/make-tls.ts';
 import { ListenerSet } from './listener-set.ts';
 import type { ListenOptions } from './listener-set.ts';
+import { freePort } from '../../../registry/src/testing/free-port.ts';
 
 /** More bytes than the kernel's socket buffer holds. */
 const large = 20_000_000;
@@ -109,14 +110,6 @@ async function stream(...[bound, tls]: [string, (TlsMaterial | null)?]) {
     end,
     tls: answer.socket,
   };
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  await new Promise((done) => server.close(done));
-  return typeof address === 'object' && address !== null ? address.port : 0;
 }
 
 /** Starts a server of another process on the port. */

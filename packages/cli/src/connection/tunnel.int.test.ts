@@ -11,7 +11,8 @@ import type { Readable } from 'node:stream';
 import { makeTls } from '../../../api/src/testing/make-tls.ts';
 import { m1, simple, useCliCluster } from '../testing/cli-cluster.ts';
 import type { Ended } from '../testing/cli-cluster.ts';
-import { freePort, TestSshd, waitUntil } from '../testing/sshd.ts';
+import { TestSshd, waitUntil } from '../testing/sshd.ts';
+import { freePort } from '../../../registry/src/testing/free-port.ts';
 
 jest.setTimeout(120_000);
 

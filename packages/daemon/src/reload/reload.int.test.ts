@@ -14,7 +14,8 @@ import { makeTls } from '../../../api/src/testing/make-tls.ts';
 import { EtcdStore } from '../../../registry/src/etcd/etcd-store.ts';
 import { startEtcd } from '../../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../../registry/src/testing/etcd.ts';
-import { freePort, TestDaemon } from '../testing/test-daemon.ts';
+import { TestDaemon } from '../testing/test-daemon.ts';
+import { freePort } from '../../../registry/src/testing/free-port.ts';
 
 jest.setTimeout(60_000);
 

@@ -3,7 +3,6 @@ import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { request } from 'node:http';
-import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { builtPrograms } from '../../../cli/src/testing/built-programs.ts';
@@ -13,16 +12,6 @@ const timeoutMs = 15_000;
 
 /** musterd as `npm run build` makes it of the current sources. */
 export const musterd = join(builtPrograms(), 'musterd.cjs');
-
-/** Returns a free port of 127.0.0.1. */
-export async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  await new Promise((done) => server.close(done));
-  if (address === null || typeof address === 'string') throw new Error('it has no port');
-  return address.port;
-}
 
 export interface TestDaemonOptions {
   /** An empty directory for the configuration file, the state and the runtime directory. */

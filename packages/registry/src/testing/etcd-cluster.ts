@@ -1,10 +1,11 @@
-import { spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { freePort, untilReady } from './etcd.ts';
+import { spawnEtcd, untilReady } from './etcd.ts';
+import type { Launched } from './etcd.ts';
+import { freePort } from './free-port.ts';
 
 /** Several real members of one etcd cluster, on ports of 127.0.0.1. */
 export interface TestEtcdCluster {
@@ -33,7 +34,7 @@ export async function startEtcdCluster(size: number): Promise<TestEtcdCluster> {
   );
   const initial = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
   const children = new Map<number, ChildProcess>();
-  const start = (index: number): ChildProcess => {
+  const start = (index: number): Launched => {
     const member = members[index];
     if (member === undefined) throw new Error(`there is no member ${index}`);
     const { name, client, peer } = member;
@@ -49,10 +50,9 @@ export async function startEtcdCluster(size: number): Promise<TestEtcdCluster> {
       logger: 'zap',
       'log-level': 'error',
     };
-    const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    const child = spawn('etcd', args, { cwd: directory, stdio: 'ignore' });
-    children.set(index, child);
-    return child;
+    const launched = spawnEtcd(directory, flags);
+    children.set(index, launched.child);
+    return launched;
   };
   const kill = async (index: number): Promise<void> => {
     const child = children.get(index);
@@ -67,7 +67,7 @@ export async function startEtcdCluster(size: number): Promise<TestEtcdCluster> {
     await rm(directory, { recursive: true, force: true });
   };
   try {
-    const started = members.map((_, index) => ({ child: start(index), output: () => '' }));
+    const started = members.map((_, index) => start(index));
     await Promise.all(started.map((one, i) => untilReady(members[i]?.client ?? '', one)));
   } catch (error) {
     await stop();

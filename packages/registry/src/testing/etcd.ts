@@ -2,11 +2,11 @@ import { execFile, spawn } from 'node:child_process';
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { EtcdStore } from '../etcd/etcd-store.ts';
+import { freePort } from './free-port.ts';
 
 /** A real etcd for one test, with its own temporary directory. */
 export interface TestEtcd {
@@ -137,7 +137,7 @@ async function restoreBackup(directory: string): Promise<void> {
   });
 }
 
-interface Launched {
+export interface Launched {
   readonly child: ChildProcess;
   readonly output: () => string;
 }
@@ -158,6 +158,11 @@ function launch(directory: string, url: string, more: Readonly<Record<string, st
     'log-level': 'warn',
     ...more,
   };
+  return spawnEtcd(directory, flags);
+}
+
+/** Starts `etcd`, and keeps the end of its log for the message of a failing test. */
+export function spawnEtcd(directory: string, flags: Readonly<Record<string, string>>): Launched {
   const args = Object.entries(flags).map(([name, value]) => `--${name}=${value}`);
   const child = spawn('etcd', args, {
     cwd: directory,
@@ -206,15 +211,5 @@ async function readIfNamed(file: string | undefined): Promise<Buffer | undefined
   return file === undefined ? undefined : readFile(file);
 }
 
-export async function freePort(): Promise<number> {
-  const server = createServer();
-  server.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  server.close();
-  await once(server, 'close');
-  if (address === null || typeof address === 'string') throw new Error('no free port');
-  return address.port;
-}
-
+export { freePort };
 export { packagedEtcd } from './packaged-etcd.ts';
