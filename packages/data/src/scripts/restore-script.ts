@@ -5,8 +5,9 @@ import markers from './markers.sh';
 import restic from './restic.sh';
 import restore from './restore.sh';
 import sftp from './sftp.sh';
+import watchdog from './watchdog.sh';
 
-const parts = [directories, locks, markers, sftp, restic, record, restore];
+const parts = [directories, locks, markers, sftp, restic, watchdog, record, restore];
 
 /** The bash script that runs on the machine of a restore. restore.sh describes its arguments. */
 export const dataRestoreScript = parts.join('\n');

@@ -104,9 +104,10 @@ restore_files() {
   # The reporter must not inherit the lock.
   (report_size_forever "$target$path") 8>&- &
   reporter=$!
-  errors=$(restic --no-lock "${restore[@]}" 2>&1 >/dev/null) || status=$?
+  errors=$(watched "$PATIENCE" --no-lock "${restore[@]}" 2>&1 >/dev/null) || status=$?
   kill "$reporter"
   ((status != 0)) || return 0
+  [[ ! -s $WORK/stalled ]] || fail "the download has failed: $(last_reason)"
   if grep -qiE 'no space left|quota exceeded' <<<"$errors"; then
     fail "there is no space left for $path: make room, or raise DiskMax="
   fi
@@ -125,6 +126,9 @@ step_download() {
   local unit=$1 snapshot=$2 path_in_snapshot=$3 directory=$4 bytes=$5 snapshot_bytes=$6 extent=$7
   local work download present_bytes
   use_unit_repository "$unit"
+  # The watchdog's files are in memory, because the download may fill the disk.
+  WORK=$(mktemp -d /run/muster-restore.XXXXXX)
+  trap 'rm -rf "$WORK"' EXIT
   work=$(work_directory "$directory")
   download=$work$path_in_snapshot
   mkdir -m 700 "$work"

@@ -144,6 +144,15 @@ describe('restore', () => {
     expect(list('/var/lib')).toEqual(['db', 'db.replaced-r1', 'private']);
   });
 
+  test('ends a download that makes no progress', () => {
+    fakeProgram('sleep', '[[ $1 == 5 ]] || exec /bin/sleep "$1"');
+    fakeProgram('restic', '[[ $2 != restore ]] || exec /bin/sleep 30');
+    restore('prepare', '1', '1', db);
+    expect(() => restore('download', 'db.service', 'abcd', db, db, '0', '1', 'partial')).toThrow(
+      'no progress',
+    );
+  }, 60_000);
+
   test.each([
     ['b2:bucket', 'b2:bucket:/db.service'],
     ['b2:bucket:path', 'b2:bucket:path/db.service'],

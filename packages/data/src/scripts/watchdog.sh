@@ -41,7 +41,7 @@ exec_watched() {
   # Neither process may keep the job's lock, nor the watchdog a pipe.
   exec 3>&- 4>&- 7>&-
   (
-    exec &>/dev/null
+    exec &>/dev/null 8>&-
     kill_when_stalled "$pid" "$limit"
   ) &
   exec restic "$@"
