@@ -19,7 +19,7 @@ import { blocks, code, codeList, inSections, table } from './server-markdown.ts'
 const sections = {
   local: /^\/v1\/local\//,
   runs: /\/(run-place|runs|forward-place|connections)$/,
-  logs: /\/(journal|status|use)$|\/traffic\b/,
+  logs: /\/(journal|status|use|use-history)$|\/traffic\b/,
   servers: /^\/v1\/(servers|backup|restore|kept)\b|\/kept-files$/,
   cluster: /^\/v1\/(version|openapi|cluster|causes|events|notify)\b/,
   units:

@@ -105,6 +105,8 @@ async function beyondReaders(project: string, name: string): Promise<string[]> {
         headers,
       });
       expect(`${line}: ${text}`).not.toMatch(new RegExp(`${secret}|${otherBundle.digest}`));
+      // A deployer gets less of the history than a reader, which use/history.test.ts checks.
+      if (status === 403 && pattern.endsWith('/use-history')) continue;
       if (status !== asReader.status) found.push(line);
     }
   }

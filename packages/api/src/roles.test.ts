@@ -80,6 +80,9 @@ const forReaders = [
   'GET /v1/machines/{id}/drain',
   'GET /v1/machines/{id}/reboot',
   'GET /v1/machines/{id}/use',
+  'GET /v1/machines/{id}/use-history',
+  'GET /v1/machines/{id}/details',
+  'GET /v1/projects/{project}/use-history',
   'GET /v1/moves',
   'GET /v1/projects',
   'GET /v1/projects/{project}',
@@ -97,7 +100,7 @@ const forReaders = [
 ];
 // These find their project in the body or in the caller, which deployers.test.ts tries.
 const forDeployers = [
-  ...forReaders,
+  ...forReaders.filter((line) => !line.endsWith('/use-history')),
   'GET /v1/trees',
   'POST /v1/journal',
   'POST /v1/projects/{project}/plan',

@@ -239,6 +239,8 @@ export type {
 } from './model/package-updates.ts';
 export { usageSampleCacheMs, usageBetweenSamples } from './model/usage.ts';
 export type { CopyUsage, CgroupCounters, UsageSample } from './model/usage.ts';
+export { usageHistoryShape } from './model/usage-history.ts';
+export type { UsageHistory, UsageHistorySource, UsageSeries } from './model/usage-history.ts';
 
 // The interfaces that other packages implement.
 export type { AccessRegistry, IdentityView } from './interfaces/access.ts';

@@ -1,12 +1,14 @@
 import { hostname } from 'node:os';
 import type { AlertsComponent } from '@muster/alerts';
 import type { PlacementExplainer } from '@muster/core';
-import { openKeptUnitsFile } from '@muster/host';
+import { readBackupDetails } from '@muster/data/machine';
+import { openKeptUnitsFile, readSystemDetails } from '@muster/host';
 import type { ProxyController } from '@muster/ingress';
 import type { BundleService, FirewallController } from '@muster/provision';
 import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
 import type { LocalExecRunner, Podman, UsageMeter } from '@muster/systemd';
+import type { UsageSampler } from '@muster/telemetry';
 import { etcdMemberIdsOn } from '@muster/updates';
 import { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
@@ -22,6 +24,7 @@ export interface ApiComponents {
   readonly runner: LocalExecRunner;
   readonly containers: Podman;
   readonly meter: UsageMeter;
+  readonly sampler: UsageSampler;
   readonly proxy: ProxyController;
   readonly alerts: AlertsComponent;
   readonly firewall: FirewallController | null;
@@ -29,7 +32,18 @@ export interface ApiComponents {
 
 export function createApi(
   context: DaemonContext,
-  { files, health, member, runner, containers, meter, proxy, alerts, firewall }: ApiComponents,
+  {
+    files,
+    health,
+    member,
+    runner,
+    containers,
+    meter,
+    sampler,
+    proxy,
+    alerts,
+    firewall,
+  }: ApiComponents,
   explainer: PlacementExplainer,
 ): DaemonApi {
   const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
@@ -50,6 +64,8 @@ export function createApi(
     containers,
     explainer,
     meter,
+    usageHistory: sampler.history,
+    readDetails: async () => ({ ...(await readSystemDetails()), backups: readBackupDetails() }),
     traffic: () => proxy.traffic,
     linter: new QueuedLinter({ ...linterOptions, log }),
     self: {

@@ -17,7 +17,7 @@ import type { IsolationController } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
-import { createMetrics, createProjectLookup } from '@muster/telemetry';
+import { createMetrics, createProjectLookup, UsageSampler } from '@muster/telemetry';
 import { assertJoinedMachineId, createMachineAdmission } from './admission.ts';
 import {
   checkConfiguredCertificates,
@@ -99,7 +99,7 @@ function createServices(
   facts: DetectedMachineInfo,
   signal: AbortSignal,
 ): Services {
-  const { config, running, registry, metrics, env, clock, log } = context;
+  const { config, running, registry, metrics, clock, log } = context;
   const files = createBundleService(context, {
     architecture: facts.architecture,
     assignments: openAssignmentFile(context),
@@ -114,8 +114,7 @@ function createServices(
   });
   const isolation = context.hasAgent ? createIsolationController(context) : null;
   const runner = createExecRunner(context, files, isolation);
-  const meter = new UsageMeter({ manager: config.agent.manager, env, clock, signal });
-  metrics.setSources({ use: { meter, projectsOf: createProjectLookup(registry.units, clock) } });
+  const usage = createUsageMeters(context, signal);
   const explainer = createExplainer(registry.trackChanges());
   const alerts = createAlerts({
     units: registry.units,
@@ -131,9 +130,30 @@ function createServices(
   const proxy = createProxyController(context, credentialFetcher(config, registry));
   metrics.setSources({ traffic: () => proxy.traffic });
   const containers = createPodman(context);
-  const components = { files, health, member, runner, containers, meter, proxy, alerts, firewall };
+  const components = {
+    files,
+    health,
+    member,
+    runner,
+    containers,
+    ...usage,
+    proxy,
+    alerts,
+    firewall,
+  };
   const api: DaemonApi = createApi(context, components, explainer);
   return { ...components, api, isolation };
+}
+
+function createUsageMeters(context: DaemonContext, signal: AbortSignal) {
+  const { config, registry, metrics, env, clock, log } = context;
+  const { manager } = config.agent;
+  const meter = new UsageMeter({ manager, env, clock, signal });
+  metrics.setSources({ use: { meter, projectsOf: createProjectLookup(registry.units, clock) } });
+  // A lookup forgets the units that it is not asked for, so the sampler has its own.
+  const projectsOf = createProjectLookup(registry.units, clock);
+  const sampler = new UsageSampler({ manager, units: () => meter.units(), projectsOf, clock, log });
+  return { meter, sampler };
 }
 
 /** Alerts about a lost majority if this machine is a server of muster's etcd. */
@@ -184,6 +204,7 @@ async function runLoops(
   const names = createHostsFileController(context, updateMachine);
   const loops = Promise.all([
     names.run(stop),
+    services.sampler.run(stop),
     services.isolation?.run(updateMachine, stop),
     services.firewall?.run(updateMachine, stop),
     files.run(updateMachine, stop),

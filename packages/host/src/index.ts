@@ -44,6 +44,7 @@ export type {
 export { readApiTls, readEtcdTls } from './config/tls-files.ts';
 export { readBootId } from './machine/boot-id.ts';
 export { readCapacity } from './machine/capacity.ts';
+export { readSystemDetails } from './machine/system-details.ts';
 export {
   podmanVersionReaders,
   readMachineAddress,

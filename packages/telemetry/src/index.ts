@@ -5,3 +5,4 @@ export type { Metrics } from './metrics.ts';
 export { OutageLog } from './outage-log.ts';
 export type { BundleMetricsRecorder } from './bundle-metrics.ts';
 export { createProjectLookup } from './unit-projects.ts';
+export { UsageSampler } from './usage-sampler.ts';

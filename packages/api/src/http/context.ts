@@ -10,6 +10,7 @@ import type {
   UnitInspector,
   UnitLinter,
   UnitRegistry,
+  UsageHistorySource,
   UsageSample,
 } from '@muster/core';
 import type { ServedBundles } from '@muster/core/files';
@@ -23,7 +24,7 @@ import type {
   SignedRestoreNotice,
 } from '@muster/core/recovery';
 import type { LocalTraffic } from '@muster/core/routes';
-import type { AlertTestResultBody } from '@muster/protocol';
+import type { AlertTestResultBody, MachineDetailsBody } from '@muster/protocol';
 import { requestOrigin } from './caller.ts';
 import type { ClientCertificate } from './caller.ts';
 import type { ClusterAuthServices } from './cluster-access.ts';
@@ -103,6 +104,8 @@ export interface ApiContext extends PeerContext {
   readonly explainer: PlacementExplainer;
   /** Measures the resource usage of this machine's units. Absent if it runs none. */
   readonly meter?: { sample(): Promise<UsageSample> };
+  readonly usageHistory?: UsageHistorySource;
+  readonly readDetails?: () => Promise<NonNullable<MachineDetailsBody['details']>>;
   /** Returns null on a machine without the proxy. */
   readonly traffic?: () => LocalTraffic | null;
   /** Used to explain why a machine with a member of etcd cannot reboot yet. */

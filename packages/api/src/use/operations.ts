@@ -13,6 +13,7 @@ import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { collectRouteTraffic, localCopyTraffic, localRouteTraffic } from './collect-traffic.ts';
 import { collectUsage, localUsageSample, machinesToPollForUsage } from './collect-usage.ts';
+import { historyOperations } from './history-operations.ts';
 
 const rounds = perServer(() => new StreamLimit(20, 'requests for the use of units'));
 
@@ -44,6 +45,7 @@ export const usageOperations: OperationsByPath = {
       handle: (_, context) => localUsageSample(context),
     },
   },
+  ...historyOperations,
   '/v1/traffic': {
     GET: {
       roles: ['reader'],

@@ -46,6 +46,21 @@ function readRecord(path: string): BackupRecord {
   };
 }
 
+/** Returns the size of each unit's latest snapshot, and the time of its last good verification. */
+export function readBackupDetails() {
+  const units = tryOrNull(() => readdirSync(directory)) ?? [];
+  return units.map((unit) => {
+    const tags = tryOrNull(() => readFileSync(`${directory}/${unit}/tags`, 'utf8'));
+    const kib = /\bkib=(\d+)/.exec(tags ?? '')?.[1];
+    return {
+      unit,
+      bytes: kib === undefined ? null : Number(kib) * 1024,
+      // Each verification writes this file again, even within the same week.
+      verifiedAt: tryOrNull(() => statSync(`${directory}/${unit}/verified-week`).mtimeMs),
+    };
+  });
+}
+
 export function removeBackupRecord(unit: string): void {
   rmSync(`${directory}/${unit}`, { recursive: true, force: true });
 }

@@ -272,6 +272,7 @@ finish_backup() {
   # "restic tag" also ends with status 0 if it could not change the snapshot.
   [[ -n $id ]] || fail 'the snapshot could not be marked as complete'
   record backed-up
+  record tags "$tags" || true
   mapfile -t drafts < <(snapshot_ids '"draft"' <<<"$json")
   ((${#drafts[@]} == 0)) || must forget -q "${drafts[@]}"
   if [[ -n $REPAIR ]]; then

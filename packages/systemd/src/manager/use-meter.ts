@@ -93,29 +93,45 @@ export function* unitCgroups(parent: string): Generator<[string, string]> {
 
 /** Reads a cgroup's CPU, memory, task and I/O counters. All are null without a cgroup. */
 function readCgroupCounters(cgroup: string | undefined): Omit<CgroupCounters, 'unit' | 'oomKills'> {
-  const read = (file: string): string | null =>
-    cgroup === undefined ? null : readIn(cgroup, file);
-  const numberIn = (file: string, pattern = /^(\d+)$/m): number | null => {
-    const digits = pattern.exec(read(file) ?? '')?.[1];
-    return digits === undefined ? null : Number(digits);
-  };
-  const devices = read('io.stat');
+  const devices = readIn(cgroup, 'io.stat');
   const sumOf = (pattern: RegExp): number | null =>
     devices === null
       ? null
       : [...devices.matchAll(pattern)].reduce((sum, [, n]) => sum + Number(n), 0);
-  const microseconds = numberIn('cpu.stat', /^usage_usec (\d+)$/m);
   return {
-    cpuSeconds: microseconds === null ? null : microseconds / 1e6,
-    memoryBytes: numberIn('memory.current'),
-    memoryMaxBytes: numberIn('memory.max'),
-    tasks: numberIn('pids.current'),
+    ...cpuAndMemoryOf(cgroup),
+    memoryMaxBytes: numberIn(cgroup, 'memory.max'),
+    tasks: numberIn(cgroup, 'pids.current'),
     readBytes: sumOf(/ rbytes=(\d+)/g),
     writtenBytes: sumOf(/ wbytes=(\d+)/g),
   };
 }
 
+/** Reads only the CPU time and the memory, for all units that have a cgroup. */
+export async function readCpuAndMemory(manager: ManagerKind, root = '') {
+  const units = new Map<string, Pick<CgroupCounters, 'cpuSeconds' | 'memoryBytes'>>();
+  for (const [unit, cgroup] of unitCgroups(managerCgroup(`${root}/sys/fs/cgroup`, manager))) {
+    units.set(unit, cpuAndMemoryOf(cgroup));
+    if (units.size % unitsInOneTurn === 0) await nextTurn();
+  }
+  return units;
+}
+
+function cpuAndMemoryOf(cgroup: string | undefined) {
+  const microseconds = numberIn(cgroup, 'cpu.stat', /^usage_usec (\d+)$/m);
+  return {
+    cpuSeconds: microseconds === null ? null : microseconds / 1e6,
+    memoryBytes: numberIn(cgroup, 'memory.current'),
+  };
+}
+
+function numberIn(cgroup: string | undefined, file: string, pattern = /^(\d+)$/m): number | null {
+  const digits = pattern.exec(readIn(cgroup, file) ?? '')?.[1];
+  return digits === undefined ? null : Number(digits);
+}
+
 /** A disabled controller has no files, and a cgroup that is removed during a read gives ENODEV. */
-function readIn(cgroup: string, file: string): string | null {
+function readIn(cgroup: string | undefined, file: string): string | null {
+  if (cgroup === undefined) return null;
   return unlessMissing(() => readFileSync(join(cgroup, file), 'utf8'), 'ENODEV');
 }

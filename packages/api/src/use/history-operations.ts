@@ -1,0 +1,102 @@
+import * as schemas from '@muster/protocol/schemas/history-schemas';
+import { perServer } from '../http/context.ts';
+import type { ApiContext } from '../http/context.ts';
+import type { HttpExchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import { StreamLimit } from '../http/stream-limit.ts';
+import { validateQuery } from '../v1/check-body.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
+import { machineIdInPath, projectInPath } from '../v1/read-request.ts';
+import { collectUsageHistory, localUsageHistory } from './collect-history.ts';
+import { machinesToPollForUsage } from './collect-usage.ts';
+import { pollMachines } from './poll-machines.ts';
+
+const rounds = perServer(() => new StreamLimit(20, 'requests for the history of machines'));
+
+export const historyOperations: OperationsByPath = {
+  '/v1/projects/{project}/use-history': {
+    GET: {
+      roles: ['reader'],
+      deployers: 'project',
+      summary: "Returns the last 24 hours of a project's CPU and memory.",
+      description: 'All machines are asked now. Each has sampled since its musterd started.',
+      responses: { 200: schemas.usageHistoryResponse },
+      errors: ['not-found', 'too-many-streams'],
+      handle: (exchange, context) => rounds(context).run(() => projectHistory(exchange, context)),
+    },
+  },
+  '/v1/machines/{id}/use-history': {
+    GET: {
+      roles: ['reader'],
+      summary: "Returns the last 24 hours of a machine's CPU, memory and disks.",
+      description: 'Deployers are refused, because the figures include other projects.',
+      responses: { 200: schemas.usageHistoryResponse },
+      errors: ['too-many-streams'],
+      handle: (exchange, context) => rounds(context).run(() => machineHistory(exchange, context)),
+    },
+  },
+  '/v1/local/use-history': {
+    GET: {
+      roles: ['server'],
+      summary: "Returns this machine's samples of the last 24 hours.",
+      query: schemas.localHistoryQuery,
+      responses: { 200: schemas.localHistoryResponse },
+      isLocal: true,
+      handle: ({ query }, context) => {
+        const { until, project } = validateQuery(schemas.localHistoryQuery, query);
+        return localUsageHistory(context, Number(until ?? context.clock.now()), project);
+      },
+    },
+  },
+  '/v1/machines/{id}/details': {
+    GET: {
+      roles: ['reader'],
+      summary: 'Asks a machine for its system, its last upgrade, and the backups that it has made.',
+      responses: { 200: schemas.machineDetailsResponse },
+      errors: ['too-many-streams'],
+      handle: (exchange, context) => rounds(context).run(() => machineDetails(exchange, context)),
+    },
+  },
+  '/v1/local/details': {
+    GET: {
+      roles: ['server'],
+      summary: "Returns this machine's system, its last upgrade, and the backups that it has made.",
+      responses: { 200: schemas.localDetailsResponse },
+      isLocal: true,
+      handle: (_, context) => localDetails(context),
+    },
+  },
+};
+
+async function projectHistory(exchange: HttpExchange, context: ApiContext) {
+  const project = projectInPath(exchange);
+  const snapshot = (await context.units.cluster()).snapshot();
+  const absent = machinesToPollForUsage(snapshot, { project }).filter(({ presence }) => !presence);
+  // Any machine may have run the project earlier in the day.
+  const present = [...snapshot.machines].map(([machine, presence]) => ({ machine, presence }));
+  return collectUsageHistory([...present, ...absent], project, context, exchange.signal);
+}
+
+async function machineHistory(exchange: HttpExchange, context: ApiContext) {
+  if (exchange.caller.role === 'deployer')
+    throw new HttpError(403, 'forbidden', 'a deployer sees only the history of its project');
+  const chosen = await machineInPath(exchange, context);
+  return collectUsageHistory([chosen], undefined, context, exchange.signal);
+}
+
+async function machineDetails(exchange: HttpExchange, context: ApiContext) {
+  const local = () => localDetails(context);
+  const question = { path: '/v1/local/details', schema: schemas.localDetailsResponse, local };
+  const chosen = await machineInPath(exchange, context);
+  const { answers, missing } = await pollMachines([chosen], question, context, exchange.signal);
+  return { details: answers[0]?.answer ?? null, missing };
+}
+
+async function localDetails({ readDetails }: ApiContext) {
+  return readDetails?.() ?? { system: null, upgradedAt: null, backups: [] };
+}
+
+async function machineInPath(exchange: HttpExchange, { units }: ApiContext) {
+  const machine = machineIdInPath(exchange);
+  return { machine, presence: (await units.cluster()).snapshot().machines.get(machine) };
+}
