@@ -8,7 +8,7 @@ const packages = path.resolve(import.meta.dirname, '../../packages');
 for (const name of readdirSync(packages)) {
   const src = path.join(packages, name, 'src');
   if (!existsSync(src)) continue;
-  const scripts = readdirSync(src, { recursive: true }).filter((file) => file.endsWith('.sh'));
+  const scripts = readdirSync(src, { recursive: true }).filter((file) => /\.(sh|pl)$/.test(file));
   for (const script of scripts) {
     const text = readFileSync(path.join(src, script), 'utf8');
     const target = path.join(packages, name, 'dist', `${script}.js`);

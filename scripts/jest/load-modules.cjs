@@ -58,7 +58,7 @@ module.exports = function createLoader(context, cacheDirectory) {
   }
 
   function load(file) {
-    if (file.endsWith('.sh')) return fs.readFileSync(file, 'utf8');
+    if (/\.(sh|pl)$/.test(file)) return fs.readFileSync(file, 'utf8');
     if (modules.has(file)) return modules.get(file).exports;
     const run = functionOf(file);
     const module = { exports: run === null ? require(file) : new context.Object() };

@@ -34,6 +34,7 @@ programs_of() {
     postgresql) echo pg_ctlcluster:postgresql ;;
     redis) echo redis-cli:redis-tools ;;
     apt) echo apt-get:apt dpkg-deb:dpkg ;;
+    ext4) echo mkfs.ext4:e2fsprogs ;;
     nft) echo nft:nftables ;;
     promtool) echo promtool:prometheus ;;
     caddy | chromium | curl | fish | git | haproxy | jq | nginx | restic | rsync | strace | tmux | zsh) echo "$1:$1" ;;

@@ -10,18 +10,19 @@ put() { mkdir -p "${1%/*}" && cat >"$1"; }
 
 # Builds $DIR/base.raw and $DIR/qemu unless they exist. The image gets its name only when it is complete.
 make_image() {
-  [[ ! -e $DIR/base.raw ]] || return 0
+  [[ ! -e $DIR/base.raw || ! -e $DIR/qemu/usr/share/OVMF ]] || return 0
   local root=$DIR/root log=$DIR/image.log
   "$REPO/scripts/lab" prepare bare-trixie
   say "building the image (once, about 2 minutes; log: $log)"
-  rm -rf --one-file-system "$root" "$DIR/qemu"
+  rm -rf --one-file-system "$root" "$DIR/qemu" "$DIR/base.raw"
   {
     copy_bare_system "$root"
     # Debian 12's qemu 7.2 crashes this guest, so that of Debian 13 gets a root of its own.
     cp -a "$root" "$DIR/qemu"
-    inside "$DIR/qemu" apt-get -qq install --no-install-recommends qemu-system-x86
+    inside "$DIR/qemu" apt-get -qq install --no-install-recommends qemu-system-x86 ovmf
     inside "$root" apt-get -qq install --no-install-recommends linux-image-cloud-amd64 initramfs-tools \
-      zstd udev e2fsprogs grub-pc-bin openssh-server iproute2 procps busybox nftables
+      zstd udev e2fsprogs grub-pc-bin openssh-server iproute2 procps busybox nftables wireguard-tools \
+      grub2-common grub-efi-amd64-signed shim-signed dosfstools
     configure_guest "$root"
     write_disk "$root" "$DIR/base.draft"
   } >"$log" 2>&1 </dev/null
@@ -36,7 +37,8 @@ copy_bare_system() {
   echo "deb $(debian_mirror) trixie main" | put "$root/etc/apt/sources.list"
   printf '#!/bin/sh\nexit 101\n' | put "$root/usr/sbin/policy-rc.d"
   chmod +x "$root/usr/sbin/policy-rc.d"
-  echo COMPRESSLEVEL=1 | put "$root/etc/initramfs-tools/conf.d/vm"
+  printf '%s\n' COMPRESSLEVEL=1 MODULES=list | put "$root/etc/initramfs-tools/conf.d/vm"
+  printf '%s\n' virtio_pci virtio_blk ext4 | put "$root/usr/share/initramfs-tools/modules.d/vm"
   echo force-unsafe-io | put "$root/etc/dpkg/dpkg.cfg.d/build"
   inside "$root" apt-get -qq -o Acquire::Check-Valid-Until=false -o Acquire::Languages=none update
 }
@@ -63,7 +65,8 @@ configure_guest() {
   put "$root/root/.ssh/authorized_keys" <"$DIR/key.pub"
 }
 
-# write_disk ROOT IMAGE: one partition with the root, and GRUB in the gap before it.
+# write_disk ROOT IMAGE: one partition with the root, and GRUB in the gap before it. A second
+# partition stays empty until a trial installs GRUB for UEFI.
 write_disk() {
   local root=$1 image=$2
   put "$root/boot/grub/grub.cfg" <<'GRUB'
@@ -74,8 +77,8 @@ GRUB
   cp -r "$root/usr/lib/grub/i386-pc" "$root/boot/grub/"
   inside "$root" grub-mkimage -O i386-pc -p '(hd0,msdos1)/boot/grub' -o /boot/grub/core.img biosdisk part_msdos ext2
   rm -f "$image"
-  truncate -s 4097M "$image"
-  echo 'start=2048, type=83, bootable' | sfdisk -q "$image"
+  truncate -s 4161M "$image"
+  printf '%s\n' 'start=2048, size=4GiB, type=83, bootable' 'type=ef' | sfdisk -q "$image"
   mkfs.ext4 -q -b 4096 -E offset=1048576 -d "$root" "$image" 4G
   dd if="$root/boot/grub/i386-pc/boot.img" of="$image" bs=440 count=1 conv=notrunc status=none
   dd if="$root/boot/grub/core.img" of="$image" bs=512 seek=1 conv=notrunc status=none

@@ -28,21 +28,29 @@ ctl() {
 # monitor N COMMAND: gives the command to the machine's qemu.
 monitor() { echo "$2" | socat - "UNIX-CONNECT:$DIR/m$1.monitor" >/dev/null; }
 
-machines_up() {
-  local package=${1:-} n
+prepare_image() {
   [[ $(uname -m) == x86_64 ]] || die 'the image is for x86-64 only'
-  [[ ! -e /run/netns/$NETWORK ]] || die "machines are up already; run 'scripts/vm down' first"
-  [[ ${VM_COUNT:-2} == [12] ]] || misuse 'VM_COUNT has to be 1 or 2'
-  [[ -z $package || -f $package ]] || misuse "there is no file $package"
   "$REPO/scripts/setup" qemu-img:qemu-utils socat:socat curl:curl sfdisk:fdisk mkfs.ext4:e2fsprogs ip:iproute2 ssh:openssh-client
-  [[ -n $package ]] || package=$("$REPO/scripts/lab" package | tail -n 1)
   mkdir -p "$DIR"
   make_image
-  MACHINES=("${MACHINES[@]:0:${VM_COUNT:-2}}")
+}
+
+make_network() {
   ip netns add "$NETWORK"
   net ip link set lo up
   net ip link add br0 up type bridge
   net ip address add 10.77.0.1/24 dev br0
+}
+
+machines_up() {
+  local package=${1:-} n
+  [[ ! -e /run/netns/$NETWORK ]] || die "machines are up already; run 'scripts/vm down' first"
+  [[ ${VM_COUNT:-2} == [12] ]] || misuse 'VM_COUNT has to be 1 or 2'
+  [[ -z $package || -f $package ]] || misuse "there is no file $package"
+  prepare_image
+  [[ -n $package ]] || package=$("$REPO/scripts/lab" package | tail -n 1)
+  MACHINES=("${MACHINES[@]:0:${VM_COUNT:-2}}")
+  make_network
   say 'booting'
   for n in "${MACHINES[@]}"; do boot "$n"; done
   for n in "${MACHINES[@]}"; do wait_for 600 "ssh on m$n; see $DIR/m$n.console" on "$n" true; done
@@ -51,10 +59,17 @@ machines_up() {
 }
 
 boot() {
-  local n=$1 qemu=$DIR/qemu/usr libraries=$DIR/qemu/usr/lib/x86_64-linux-gnu
+  local n=$1
   net ip tuntap add "tap$n" mode tap
   net ip link set "tap$n" master br0 up
   qemu-img create -q -f qcow2 -F raw -b "$DIR/base.raw" "$DIR/m$n.qcow2"
+  start_qemu "$n"
+}
+
+# start_qemu N [OPTION…]
+start_qemu() {
+  local n=$1 qemu=$DIR/qemu/usr libraries=$DIR/qemu/usr/lib/x86_64-linux-gnu
+  shift
   net "$libraries/ld-linux-x86-64.so.2" --library-path "$libraries" "$qemu/bin/qemu-system-x86_64" \
     -L "$qemu/share/qemu" -L "$qemu/share/seabios" -accel "${VM_ACCEL:-tcg}" -smp 1 -m "${VM_MEMORY:-640}" \
     -nodefaults -display none -device virtio-rng-pci \
@@ -63,7 +78,7 @@ boot() {
     -netdev "tap,id=lan,ifname=tap$n,script=no,downscript=no" \
     -device "virtio-net-pci,netdev=lan,mac=$(mac_of "$n"),romfile=" \
     -chardev "file,id=console,path=$DIR/m$n.console" -serial chardev:console \
-    -monitor "unix:$DIR/m$n.monitor,server,nowait" -pidfile "$DIR/m$n.pid" -daemonize
+    -monitor "unix:$DIR/m$n.monitor,server,nowait" -pidfile "$DIR/m$n.pid" -daemonize "$@"
 }
 
 install_cluster() {

@@ -1,10 +1,18 @@
+import { existsSync } from 'node:fs';
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { createApiClient, UnreachableError } from '@muster/client';
 import { messageOf, StoreUnavailableError } from '@muster/core';
 import type { LeaveRequest } from '@muster/core';
 import { serverInMaintenance } from '@muster/core/recovery';
-import { isOwnAddress, readApiTls, tlsPaths, serviceUrl, writeMembership } from '@muster/host';
+import {
+  isOwnAddress,
+  readApiTls,
+  runProgramOrThrow,
+  tlsPaths,
+  serviceUrl,
+  writeMembership,
+} from '@muster/host';
 import type { Membership } from '@muster/host';
 import {
   removeNamesFromHostsFiles,
@@ -66,6 +74,7 @@ export async function leave(setup: Setup, request: LeaveRequest): Promise<void> 
   }
   step('disabling the services');
   await disableServices();
+  await discardKeptUpdate();
   await removeUnits(setup);
   const problem = await removeNamesFromHostsFiles(config);
   if (problem !== null) setup.note(`warning: ${problem}; remove the lines with names in .muster`);
@@ -94,6 +103,13 @@ export async function leave(setup: Setup, request: LeaveRequest): Promise<void> 
     leftovers.push(`${bundleStoreDirectory(config.state)} may have the only copy of units' files`);
   }
   for (const leftover of leftovers) say(`${leftover}. Remove it when you no longer need it.`);
+}
+
+/** The guard of a package update would take the missing musterd for a fault, and reboot. */
+async function discardKeptUpdate(): Promise<void> {
+  const home = '/.muster-undo';
+  if (!existsSync(`${home}/run`)) return;
+  await runProgramOrThrow('env', `LD_LIBRARY_PATH=${home}/runtime`, `${home}/run`, 'discard');
 }
 
 async function dryRun(setup: Setup, { isForced }: LeaveRequest): Promise<void> {

@@ -1,0 +1,173 @@
+import { existsSync } from 'node:fs';
+import { mkdir } from 'node:fs/promises';
+import { uptime } from 'node:os';
+import { writeFileAtomically } from '@muster/host';
+import type { Environment } from '@muster/host';
+import { runProgram } from '@muster/systemd';
+import base from './base.pl';
+import grub from './grub.pl';
+import guard from './guard.pl';
+import keep from './keep.pl';
+import main from './main.pl';
+import network from './network.pl';
+import restore from './restore.pl';
+import sticky from './sticky.pl';
+
+export interface UndoRefusal {
+  /** docs/reference/update-undo.md explains the codes. */
+  readonly code:
+    | 'unsupported-system'
+    | 'separate-file-system'
+    | 'no-space'
+    | 'dpkg-unfinished'
+    | 'keep-failed'
+    | 'dpkg-has-run'
+    | 'files-damaged'
+    | 'sticky-program-ran'
+    | 'unknown-boot-loader';
+  /** A path, a unit or an error message. */
+  readonly detail?: string;
+}
+
+export interface UndoStatus {
+  readonly frozenAt: number;
+  /** `rebooted` means that the update was undone in an earlier boot. */
+  readonly state: 'unprotected' | 'installing' | 'kept' | 'undoing' | 'undone' | 'rebooted';
+  /** With a cause the update has failed, even if the undo was refused. */
+  readonly cause?:
+    'ordered' | 'interrupted' | 'boot-failed' | 'musterd-down' | 'no-network' | 'cannot-join';
+  /** The reason why an undo would be refused now. */
+  readonly refusal?: UndoRefusal;
+  /** The failure of the last attempt to undo, which the guard repeats. */
+  readonly error?: string;
+}
+
+interface Ability {
+  readonly refusal?: UndoRefusal;
+  /** Whether the old system returns if the updated one does not boot. */
+  readonly bootsOnce: boolean;
+}
+
+interface Protection {
+  readonly frozenAt: number;
+  /** The endpoints of etcd on other machines. */
+  readonly servers: readonly { readonly host: string; readonly port: number }[];
+  /** The number of those servers that have to run for this machine to have a cluster. */
+  readonly quorum: number;
+  readonly stickyUnits: readonly string[];
+}
+
+/** Keeps a machine's files from before an update, and puts them back. */
+export interface UpdateUndo {
+  ability(): Promise<Ability>;
+  /**
+   * Returns the words to put before the command that installs. They keep the old files and start the
+   * guard. If that is impossible, the command still runs, and the state is `unprotected`.
+   */
+  protect(protection: Protection): Promise<string[]>;
+  /** Returns null if nothing is kept. */
+  status(): Promise<UndoStatus | null>;
+  /** Resolves when the undo is done or refused. It can be repeated, and does not reboot. */
+  undo(): Promise<void>;
+  /** Removes the old files, the guard and the status. @throws during an installation or an undo */
+  discard(): Promise<void>;
+  /** Tells the guard that etcd answers, which it believes for 20 s. */
+  noteContact(stickyUnits: readonly string[]): Promise<void>;
+}
+
+const home = '/.muster-undo';
+const runDirectory = '/run/muster-undo';
+
+/** Returns the text of the Perl program. main.pl lists its verbs. */
+export function undoProgram(): string {
+  return [base, keep, restore, sticky, grub, network, guard, main].join('\n');
+}
+
+/** Runs the undo program on this machine. */
+export class KeptSystem implements UpdateUndo {
+  readonly #env: Environment;
+
+  constructor(options: { readonly env: Environment }) {
+    this.#env = options.env;
+  }
+
+  async ability(): Promise<Ability> {
+    const fields = await this.#run([...(await currentProgram()), 'ability']);
+    return { ...refusalIn(fields), bootsOnce: fields.get('boots-once') === 'yes' };
+  }
+
+  async protect({ frozenAt, servers, quorum, stickyUnits }: Protection): Promise<string[]> {
+    const endpoints = servers.map(({ host, port }) => `${host}:${port}`);
+    const lists = [endpoints.join(' '), stickyUnits.join(' ')];
+    return [...(await currentProgram()), 'protect', String(frozenAt), String(quorum), ...lists];
+  }
+
+  async status(): Promise<UndoStatus | null> {
+    if (!existsSync(`${home}/state`)) return null;
+    const fields = await this.#run([...(await keptProgram()), 'status']);
+    const state = fields.get('state') as UndoStatus['state'] | undefined;
+    if (state === undefined) return null;
+    const cause = fields.get('cause') as UndoStatus['cause'];
+    const error = fields.get('error');
+    return {
+      frozenAt: Number(fields.get('id')),
+      state,
+      ...(cause !== undefined && { cause }),
+      ...(error !== undefined && { error }),
+      ...refusalIn(fields),
+    };
+  }
+
+  undo(): Promise<void> {
+    return this.#change('undo');
+  }
+
+  discard(): Promise<void> {
+    return this.#change('discard');
+  }
+
+  async noteContact(stickyUnits: readonly string[]): Promise<void> {
+    await writeRunFile('contact', [uptime(), ...stickyUnits].join('\n'));
+  }
+
+  /** A unit of its own outlives musterd, and may write to /usr even if musterd may not. */
+  async #change(verb: 'undo' | 'discard'): Promise<void> {
+    if (!existsSync(home)) return;
+    const unit = ['--quiet', '--collect', '--wait', '--property=SyslogIdentifier=muster-undo'];
+    await this.#run(['systemd-run', ...unit, '--', ...(await keptProgram()), verb]);
+  }
+
+  async #run(command: readonly string[]): Promise<Map<string, string>> {
+    const options = { env: this.#env, timeoutMs: 10 * 60_000 };
+    const { status, stdout, errorText } = await runProgram(command, options);
+    if (status !== 0) {
+      const reason = errorText.trim() || "see 'journalctl -t muster-undo'";
+      throw new Error(`the step '${command.at(-1)}' of the undo program has failed: ${reason}`);
+    }
+    const lines = [...stdout.matchAll(/^(\S+) (.*)$/gm)];
+    return new Map(lines.map(([, name = '', value = '']) => [name, value]));
+  }
+}
+
+async function writeRunFile(name: string, text: string): Promise<string> {
+  const path = `${runDirectory}/${name}`;
+  await mkdir(runDirectory, { recursive: true, mode: 0o700 });
+  await writeFileAtomically(path, text, 0o600);
+  return path;
+}
+
+async function currentProgram(): Promise<string[]> {
+  return ['/usr/bin/perl', await writeRunFile('program.pl', undoProgram())];
+}
+
+/** The version that has written the records also reads them, even if muster was updated since. */
+async function keptProgram(): Promise<string[]> {
+  if (!existsSync(`${home}/run`)) return currentProgram();
+  return ['/usr/bin/env', `LD_LIBRARY_PATH=${home}/runtime`, 'LC_ALL=C', `${home}/run`];
+}
+
+function refusalIn(fields: ReadonlyMap<string, string>): { refusal?: UndoRefusal } {
+  const code = fields.get('refusal') as UndoRefusal['code'] | undefined;
+  const detail = fields.get('detail');
+  return code === undefined ? {} : { refusal: { code, ...(detail !== undefined && { detail }) } };
+}
