@@ -43,11 +43,22 @@ test("the shop's staging layer leaves that room to production", () => {
   expect(services).toHaveLength(5);
 });
 
-test("the README's figures are those of the performance page", () => {
-  const figuresOf = (page: string): string | undefined =>
-    /^\| measurement .*\n(?:\|.*\n)+/m.exec(read(page))?.[0];
-  expect(figuresOf('README.md')).toMatch(/\d/);
-  expect(figuresOf('README.md')).toBe(figuresOf('docs/reference/performance.md'));
+test("the README's figures are those of the performance page, rounded to two digits", () => {
+  const comparisonIn = (page: string): string[][] => {
+    const table = /^\| measurement +\| muster +\| Nomad .*\n.*\n((?:\|.*\n)+)/m.exec(read(page));
+    const rows = table?.[1]?.trim().split('\n') ?? [];
+    return rows.map((row) => row.split(/ *\| */).slice(1, -1));
+  };
+  const twoDigits = new Intl.NumberFormat('en', { maximumSignificantDigits: 2 });
+  const round = (cell: string): string =>
+    cell.replace(/\d+(?:[,.]\d+)*/g, (figure) =>
+      twoDigits.format(Number(figure.replaceAll(',', ''))),
+    );
+  const rounded = comparisonIn('docs/reference/performance.md').map((row) =>
+    row.map((cell, column) => (column === 0 ? cell : round(cell))),
+  );
+  expect(comparisonIn('README.md')).not.toEqual([]);
+  expect(rounded).toEqual(expect.arrayContaining(comparisonIn('README.md')));
 });
 
 test('muster accepts each unit file of the manual', () => {
