@@ -13,7 +13,7 @@ export type { MemberStatus } from './members/etcd-maintenance.ts';
 export { parseServerHealth } from './members/roster.ts';
 export type { PolledEtcdMember } from './members/member-survey.ts';
 export { hostOfEndpoint } from './etcd/member-probe.ts';
-export type { EtcdSnapshot, MemberDataReader } from './members/member-data.ts';
+export type { EtcdSnapshot, MemberDataMark, MemberDataReader } from './members/member-data.ts';
 export { isPermissionDenied, eventKey, MemberUnavailableError } from './store/store.ts';
 export type { RaftMember } from './members/raft-members.ts';
 export type { DepartureStep, Roster, Server } from './members/roster.ts';

@@ -1,7 +1,6 @@
-import { createHash } from 'node:crypto';
 import { Readable } from 'node:stream';
 import { StoreUnavailableError } from '@muster/core';
-import type { ParseResult } from '@muster/core';
+import type { ParseResult, Revision } from '@muster/core';
 import { bundlesNamedIn } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { Restore } from '@muster/core/recovery';
@@ -22,6 +21,12 @@ export interface EtcdSnapshot {
   readonly bytes: number;
   /** etcd sends no faster than these are read, and cannot defragment until the last one. */
   readonly chunks: AsyncIterable<Uint8Array>;
+}
+
+/** The state of the data at one moment. Health reports do not count as data. */
+export interface MemberDataMark {
+  readonly revision: Revision;
+  readonly keyCount: number;
 }
 
 /** This timeout is long, because a member does not respond while it is defragmented. */
@@ -81,15 +86,29 @@ export class MemberDataReader {
     return this.#record(this.#keys.restore, parseRestore);
   }
 
-  /** Returns a hash that changes with each write or removal, except for health reports. */
-  async fingerprint(): Promise<string> {
-    const hash = createHash('sha256');
-    const health = `${this.#prefix}/roster/health/`;
-    // The prefix has no trailing slash, so the range includes CAs and credential values.
-    for await (const { key, modRevision } of this.#read(prefixRange(this.#prefix), 'keys')) {
-      if (!key.startsWith(health)) hash.update(`${modRevision} ${key}\n`);
+  /** Returns a mark for `hasChangedSince`. This is cheap, because etcd only counts in its index. */
+  async mark(): Promise<MemberDataMark> {
+    let [revision, keyCount] = [Infinity, 0];
+    for (const range of this.#rangesWithoutHealth()) {
+      const request = { ...rangeRequestBounds(range), serializable: true, count_only: true };
+      const call = this.#client.kv.range(request, { deadline: Infinity });
+      const { header, count } = await this.#ask('answer a read', call);
+      revision = Math.min(revision, Number(header.revision));
+      keyCount += Number(count);
     }
-    return hash.digest('hex');
+    return { revision, keyCount };
+  }
+
+  /** Returns whether a key was written or removed after the mark. It may read all keys, which is slow. */
+  async hasChangedSince(mark: MemberDataMark): Promise<boolean> {
+    let keyCount = 0;
+    for (const range of this.#rangesWithoutHealth()) {
+      for await (const { modRevision } of this.#read(range, 'keys')) {
+        if (modRevision > mark.revision) return true;
+        keyCount += 1;
+      }
+    }
+    return keyCount !== mark.keyCount;
   }
 
   /** Returns the digests of all bundles that have a record. */
@@ -133,6 +152,16 @@ export class MemberDataReader {
   close(): void {
     for (const cancel of this.#cancels.splice(0)) cancel();
     this.#client.close();
+  }
+
+  #rangesWithoutHealth(): KeyRange[] {
+    // The prefix has no trailing slash, so the range includes CAs and credential values.
+    const all = prefixRange(this.#prefix);
+    const health = prefixRange(`${this.#prefix}/roster/health/`);
+    return [
+      { key: all.key, end: health.key },
+      { key: health.end ?? health.key, end: all.end },
+    ];
   }
 
   async #record<T>(key: string, parse: (stored: StoredKey) => ParseResult<T>): Promise<T | null> {

@@ -5,6 +5,7 @@ import type { Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import type { BackupHealth } from '@muster/core/recovery';
 import type { Config } from '@muster/host';
+import type { MemberDataMark, MemberDataReader } from '@muster/registry';
 import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';
 import type { SavedBackup } from './backup-files.ts';
 import { missingDiskBytes, openSnapshotSource, packBackupWithoutBundles } from './backup-maker.ts';
@@ -31,8 +32,12 @@ export class AutomaticBackups {
   /** The version of the important records in the last backup. A restart of musterd forgets it. */
   #savedVersion: string | null = null;
   #health: BackupHealth = { savedAt: null };
-  /** The last backup that this process saved, and the fingerprint of etcd's data just before. */
-  #last: { readonly name: string; readonly fingerprint: string } | null = null;
+  /** The last backup that this process saved, and the mark of etcd's data just before. */
+  #last: {
+    readonly name: string;
+    readonly recipients: string;
+    readonly mark: MemberDataMark;
+  } | null = null;
 
   constructor(parts: AutomaticBackupOptions) {
     this.#parts = parts;
@@ -74,7 +79,11 @@ export class AutomaticBackups {
     const version = records && [records.version, ...recipients].join();
     const hasChanged = version !== null && version !== this.#savedVersion;
     if (hasChanged || beganAt >= this.#hourlyAt) {
-      const isSaved = await this.#save(records?.revision ?? 0, recipients, signal);
+      const isSaved = await this.#save(
+        { revision: records?.revision ?? 0, hasChanged },
+        recipients,
+        signal,
+      );
       if (isSaved) [this.#savedVersion, this.#hourlyAt] = [version, beganAt + intervalMs];
     }
     const tookMs = clock.monotonic() - beganAt;
@@ -83,7 +92,7 @@ export class AutomaticBackups {
 
   /** Ensures that the newest backup has this revision. Returns false if a restore forbids that. */
   async #save(
-    revision: Revision,
+    { revision, hasChanged }: { revision: Revision; hasChanged: boolean },
     recipients: readonly string[],
     signal: AbortSignal,
   ): Promise<boolean> {
@@ -97,16 +106,16 @@ export class AutomaticBackups {
         return false;
       }
       const savedAt = Math.round(clock.now());
-      const fingerprint = [await origin.data.fingerprint(), ...recipients].join();
-      const [newest] = await listBackups(state);
-      if (this.#last?.fingerprint !== fingerprint || this.#last.name !== newest?.name) {
+      // Searching all keys for a change delays starts in a large cluster, so only the hourly check does.
+      if (hasChanged || !(await this.#isNewestCurrent(origin.data, recipients))) {
+        const mark = await origin.data.mark();
         await assertDiskSpace(backupDirectory(state), origin.status.databaseBytes);
         const isEncrypted = recipients.length > 0;
         const encryption = isEncrypted ? await createBackupEncryption(recipients) : null;
         const plain = packBackupWithoutBundles(this.#parts, origin, signal);
         const chunks = encryption?.encrypt(plain) ?? plain;
         const name = await saveBackup(state, chunks, savedAt, { isEncrypted });
-        this.#last = { name, fingerprint };
+        this.#last = { name, recipients: recipients.join(), mark };
         log.info({ file: name }, 'saved a backup');
       }
       this.#health = { savedAt };
@@ -114,6 +123,13 @@ export class AutomaticBackups {
     } finally {
       origin.data.close();
     }
+  }
+
+  async #isNewestCurrent(data: MemberDataReader, recipients: readonly string[]): Promise<boolean> {
+    const [newest] = await listBackups(this.#parts.state);
+    const last = this.#last;
+    if (last === null || last.name !== newest?.name) return false;
+    return last.recipients === recipients.join() && !(await data.hasChangedSince(last.mark));
   }
 }
 

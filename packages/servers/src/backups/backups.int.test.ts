@@ -248,6 +248,23 @@ describe('automatic backups', () => {
     },
   );
 
+  test('search all keys only once an hour, and then find a key that was overwritten', async () => {
+    const searches: unknown[][] = [];
+    const dataAt = (endpoint: string) => {
+      const data = admin.dataAt(endpoint);
+      searches.push(jest.spyOn(data, 'hasChangedSince').mock.calls);
+      return data;
+    };
+    const backups = start({ admin: { ...admin, dataAt } });
+    await write('/muster/state/m/b.service', '{}');
+    expect(await after(0, backups)).toBe(1);
+    await write('/muster/project/b', '{}');
+    expect(await after(30_000, backups)).toBe(2);
+    await write('/muster/state/m/b.service', '{ }');
+    expect(await after(hourMs, backups)).toBe(3);
+    expect(searches.map((calls) => calls.length)).toEqual([0, 0, 1]);
+  });
+
   test('follow a change that came just before a restart of musterd', async () => {
     expect(await after(0, start())).toBe(1);
     await write('/muster/credential/late', '{}');
