@@ -116,7 +116,7 @@ async function startRoutes(cluster: Cluster): Promise<void> {
       `${on(1)}\nRoute=http://idle.${kind}.test\n[Service]\nEnvironment=IDLE_MS=3`,
     ].map((lines) => ({
       name: `app-${++port}.service`,
-      file: `[Service]\nExecStart=node /opt/app.cjs\nEnvironment=PORT=${port}\n[X-Fleet]\nPorts=${port}\nRouteReuse=${kind === 'reuse'}\n${lines}\n`,
+      file: `[Service]\nExecStart=node /opt/app.cjs\nEnvironment=PORT=${port}\n[X-Fleet]\nPorts=${port}\nRouteReuse=${kind === 'reuse' ? 'all' : 'no'}\n${lines}\n`,
     })),
   );
   const hosts = ['', 'plain.', 'cut.', 'idle.'].map((each) => `${each}reuse.test ${each}own.test`);

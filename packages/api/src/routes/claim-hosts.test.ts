@@ -88,6 +88,14 @@ test.each(['RouteReuse=yes', 'RouteErrorLimit=5%'])(
   },
 );
 
+test('RouteReuse=all needs a newer musterd than RouteReuse=yes', async () => {
+  fixture.cluster.addMachine('old', '10.0.0.2', { recordVersion: 21 });
+  await expect(start('web', `${shop}RouteReuse = all\n`)).rejects.toThrow(
+    /has RouteReuse=all, but .* is too old/,
+  );
+  await start('web', `${shop}RouteReuse=yes\n`);
+});
+
 test('a plan warns if a route loses an access rule', async () => {
   await start('web', `${shop}RouteAllow=::1\n`);
   const plan = await client.planProject('shop', { units: [unit('web', shop)], adopt: true });

@@ -50,6 +50,16 @@ test('lines below the table say what is missing, and scripts do not get them', a
   expect(await linesOf('routes', '--no-legend', '--fields=up')).toEqual(['2/3', '0/0']);
 });
 
+test('an untested HAProxy is named only if a route has RouteReuse=all', async () => {
+  routed.serveShop();
+  routed.load(1, { untestedVersion: '2.8.5' });
+  expect(await linesOf('routes')).toHaveLength(2);
+  routed.setHost({ paths: [{ path: '/', isPlain: false, hasReuse: true, hasPostReuse: true }] });
+  expect(await linesOf('routes')).toContain(
+    `RouteReuse=all acts like yes on ${idOf(1).slice(0, 8)}..., because it is not tested with HAProxy 2.8.5.`,
+  );
+});
+
 test('the traffic is that of all proxies, and one that gives none is named', async () => {
   routed.serveShop();
   made.traffic = [{ route: `${shop}/`, minutes: [{ requests: 600, errors: 3, totalMs: 7200 }] }];

@@ -109,6 +109,7 @@ function routeTableNotes(
     ...(routes.length === 0 ? [noRoutes] : []),
     ...(note === null ? [] : [note]),
     ...routes.flatMap(settingNotes),
+    ...new Set(routes.flatMap(untestedProxyNotes)),
     ...proxies.flatMap(({ notes }) => notes),
     ...new Set(routes.flatMap(({ certificate }) => certificate?.note ?? [])),
     ...more,
@@ -123,6 +124,13 @@ function settingNotes({ name, redirectTo, auth = [], allow = [] }: Row): string[
     ...auth.map((credential) => `a password from ${credential}`),
   ];
   return rules.length === 0 ? [] : [`${name} needs ${rules.join(', and ')}.`];
+}
+
+function untestedProxyNotes({ untestedProxies = [] }: Row): string[] {
+  return untestedProxies.map(
+    ({ machine, version }) =>
+      `RouteReuse=all acts like yes on ${machine}, because it is not tested with HAProxy ${version}.`,
+  );
 }
 
 function share(part: number, all: number): TableCell {

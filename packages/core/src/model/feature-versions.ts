@@ -34,6 +34,7 @@ const firstVersions = {
   packageChoices: 22,
   firewall: 18,
   routeReuse: 19,
+  postReuse: 22,
   errorLimit: 19,
   unitData: 20,
   backupExclude: 22,

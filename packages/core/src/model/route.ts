@@ -38,6 +38,8 @@ export interface RoutePath extends RouteAccessRules {
   readonly timeoutMs?: number | undefined;
   /** `RouteReuse=yes`. Connections are reused only while all serving copies have it. */
   readonly hasReuse?: true | undefined;
+  /** `RouteReuse=all`, which also sets `hasReuse`. All serving copies need this one too. */
+  readonly hasPostReuse?: true | undefined;
 }
 
 /** One line `Route=` of a unit. */
@@ -133,6 +135,8 @@ export interface ProxyReport {
   readonly probedRevision?: Revision | undefined;
   /** The `routeKey` of each route on which most requests have been failing. Absent if none. */
   readonly failingRoutes?: readonly string[] | undefined;
+  /** HAProxy's version, if `RouteReuse=all` is not tested with it and so acts like `yes`. */
+  readonly untestedVersion?: string | undefined;
   /** The reason why musterd cannot keep the proxy up to date, as one sentence. */
   readonly problem?: string | undefined;
   readonly modRevision: Revision;

@@ -35,6 +35,15 @@ test('the settings apply to each route, also in the excerpt of a kept unit', () 
 });
 
 test.each([
+  ['no', undefined, undefined],
+  ['yes', true, undefined],
+  ['all', true, true],
+])('RouteReuse=%s', (value, gets, posts) => {
+  const [route] = unitFactsOf('a.service', textOf(`${routed};RouteReuse=${value}`)).routing.routes;
+  expect([route?.hasReuse, route?.hasPostReuse]).toEqual([gets, posts]);
+});
+
+test.each([
   ['RouteAuth=two words', 'needs the name of a credential'],
   ['RouteAuth=%i', 'needs the name of a credential'],
   ['RouteAuth=route-tls.shop', 'needs the name of a credential'],
@@ -54,7 +63,7 @@ test.each([
   [`${proxy};RouteAllow=::1`, 'would protect nothing'],
   [`${routed};[Service];RouteAuth=users`, 'would protect nothing'],
   [`${routed};RouteAffinity=yes`, 'write cookie or none'],
-  [`${routed};RouteReuse=get`, 'neither yes nor no'],
+  [`${routed};RouteReuse=get`, 'write yes, no or all'],
   [`${routed};RouteAlert=never`, 'neither yes nor no'],
   [`${routed};RouteErrorLimit=0.05`, 'needs a percentage'],
   [`${routed};RouteErrorLimit=100%`, 'needs a percentage'],

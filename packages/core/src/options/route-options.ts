@@ -56,13 +56,14 @@ export function applyRouteOptions(
   const span = timeSpanOptionReader((option) => lastFleetLine(file, option), problems);
   const timeoutMs = span('RouteTimeoutSec', 1000);
   const reuse = lastFleetLine(file, 'RouteReuse') ?? 'no';
-  const hasReuse = parseSystemdBoolean(reuse);
-  if (hasReuse === null) problems.push(`RouteReuse=${reuse} is neither yes nor no`);
+  const hasReuse = reuse === 'all' || parseSystemdBoolean(reuse);
+  if (hasReuse === null) problems.push(`RouteReuse=${reuse} is not known: write yes, no or all`);
   const settings = {
     ...(has('RouteAffinity', 'cookie', 'none') && { hasAffinity: true as const }),
     ...(has('RouteProtocol', 'h2c', 'http') && { isH2c: true as const }),
     ...(timeoutMs !== null && { timeoutMs: Math.ceil(timeoutMs) }),
     ...(hasReuse === true && { hasReuse }),
+    ...(reuse === 'all' && { hasPostReuse: true as const }),
   };
   const all = [...routes, ...readRedirects(routes, source, problems)];
   const rules = readAccessRules(source, all.length);

@@ -12,6 +12,7 @@ export interface RouteBackend extends Pick<
   readonly port: number;
   readonly isH2c?: true;
   readonly hasReuse?: true;
+  readonly hasPostReuse?: true;
   /** The access rules in the copy's own file. Absent if it has none. */
   readonly rules?: RouteAccessRules;
 }
@@ -29,10 +30,11 @@ export function backendsByRoute(
   for (const { unit, machine, ip, isUp, isFailing, isStandby, routes = [] } of addresses) {
     for (const route of routes) {
       const copies = byRoute.get(routeKey(route)) ?? [];
-      const { port, isH2c, hasReuse, auth, allow } = route;
+      const { port, isH2c, hasReuse, hasPostReuse, auth, allow } = route;
       const own = {
         ...(isH2c && { isH2c }),
         ...(hasReuse && { hasReuse }),
+        ...(hasPostReuse && { hasPostReuse }),
         ...((auth ?? allow) && { rules: strictestAccessRules([route]) }),
       };
       copies.push({ unit, machine, ip, isUp, isFailing, isStandby, port, ...own });

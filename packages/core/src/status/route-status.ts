@@ -33,6 +33,8 @@ export interface RouteStatus extends RoutePath, Pick<RouteHost, 'host' | 'projec
   })[];
   /** The ingress machines whose proxy is up, and has loaded the host and its certificate. */
   readonly servedBy: readonly string[];
+  /** The proxies on which its `RouteReuse=all` acts like `yes`. Absent if there are none. */
+  readonly untestedProxies?: readonly { readonly machine: string; readonly version: string }[];
   /** Null if the route is plain HTTP. */
   readonly certificate: CertificateStatus | null;
 }
@@ -65,8 +67,12 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
   const findCertificate = certificateFinder(snapshot.credentials, now);
   const circumstances = { now, whyNoOrder: whyNoOrder(snapshot, proxies) };
   const records = [...snapshot.routes.values()].sort((a, b) => (a.host < b.host ? -1 : 1));
+  const untestedProxies = proxies.flatMap(({ machine }) => {
+    const version = snapshot.proxies.get(machine)?.untestedVersion;
+    return version === undefined ? [] : { machine, version };
+  });
   const routes = records.flatMap((record) =>
-    record.paths.map(({ path, isPlain, auth, allow, redirectTo }): RouteStatus => {
+    record.paths.map(({ path, isPlain, auth, allow, redirectTo, hasPostReuse }): RouteStatus => {
       const { host, project } = record;
       const key = routeKey({ host, path });
       const found = isPlain ? null : findCertificate(host);
@@ -78,6 +84,7 @@ export function routesStatus(snapshot: ClusterSnapshot, now: number): RoutesStat
         ...(auth && { auth }),
         ...(allow && { allow }),
         ...(redirectTo !== undefined && { redirectTo }),
+        ...(hasPostReuse && untestedProxies.length > 0 && { untestedProxies }),
         project,
         ...countCopies(snapshot, uses.get(key) ?? [], copies.get(key) ?? []),
         servedBy: proxies

@@ -37,6 +37,10 @@ const optionVersions: readonly OptionVersion[] = [
   { feature: 'firewall', options: ['PublicPorts'] },
   { feature: 'pinnedImages', options: ['PinnedImage'] },
   { feature: 'routeReuse', options: ['RouteReuse'] },
+  {
+    feature: 'postReuse',
+    describe: (_, text) => /^RouteReuse="?all"?$/m.test(text) && 'has RouteReuse=all',
+  },
   { feature: 'errorLimit', options: ['RouteErrorLimit'] },
   { feature: 'routeAlert', options: ['RouteAlert'] },
   { feature: 'unitData', options: ['Backup', 'DiskMax'] },

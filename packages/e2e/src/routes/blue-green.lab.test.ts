@@ -22,16 +22,19 @@ require('http').createServer((request, response) => {
   request.resume().on('end', () => response.end([noted, secret, require('os').userInfo().username].join(' ')));
 }).listen(process.env.PORT);`;
 
-/** Prints each answer that differs from the one before. A line of input begins or ends an upload. */
+/**
+ * Sends GETs and small POSTs in turn, and prints each answer that differs from the one before.
+ * A line of input begins or ends an upload.
+ */
 const visitor = `const ask = (method, onAnswer) =>
   require('http').request({ host: process.argv[1], method, headers: { host: 'site.test' } }, async (response) =>
     onAnswer(response.statusCode + ' ' + (await response.toArray()).join('').trim().slice(0, 40)),
   ).on('error', (error) => onAnswer(error.code));
-let last, upload;
-const visit = () => ask('GET', (answer) => {
+let last, upload, count = 0;
+const visit = () => ask(++count % 2 ? 'GET' : 'POST', (answer) => {
   if (answer !== last) console.log((last = answer));
   setTimeout(visit, 10);
-}).end();
+}).end(count % 2 ? '' : 'order');
 visit();
 process.stdin.on('data', () => {
   if (upload) return upload.end('end');
@@ -61,7 +64,7 @@ CheckStartSec=${version === 'bad' ? 4 : 60}s
 MinReadySec=2s
 DrainSec=2min
 Strategy=blue-green
-RouteReuse=yes
+RouteReuse=all
 ${more}
 `,
   );
@@ -119,6 +122,8 @@ test('all requests switch to the new version at once, and an upload to the old o
   ]);
   expect(await processes()).toMatch(/^(\d+ node \S+ v2 [12]\n?){2}$/);
   expect((await lab.musterctl(['list-units'])).stdout).not.toContain('surge');
+  const requestLog = () => lab.sh(1, 'journalctl -u proxy -o cat -n 20');
+  await untilText(requestLog, /once:host:site.test\/slot\d+ .*"POST /);
 });
 
 test('a version that fails every fifth request is rolled back, and its errors are shown', async () => {

@@ -15,13 +15,15 @@ import type { BackendTables, Endpoint } from './tables.ts';
 export interface HaproxyRuntimeState {
   /** The `proxyConfigHash` of the configuration that the worker has loaded. */
   readonly hash: string;
+  /** HAProxy's version, such as `3.0.11-1`. */
+  readonly version?: string | undefined;
   /** Whether the readiness endpoint responds with 503, because the proxy is about to stop. */
   readonly isLeaving: boolean;
   /** Maps backend and server name to whether it is enabled. Omits servers added by directives. */
   readonly backends: ReadonlyMap<string, ReadonlyMap<string, boolean>>;
   /** Maps each backend to the `IP:PORT` of its backup server. */
   readonly backupAddresses: ReadonlyMap<string, string>;
-  /** The slots of the routes with `RouteReuse=yes`, by their main backend. */
+  /** The slots of the routes with `RouteReuse=`, by the backend that has them. */
   readonly slots?: ReadonlyMap<string, readonly ReuseSlot[]>;
 }
 
@@ -113,9 +115,9 @@ export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
   const backupAddresses = new Map<string, string>();
   const slots = new Map<string, ReuseSlot[]>();
   const rows = answer.matchAll(
-    /^\d+ (reuse:)?((?:host|path):\S+) \d+ (\S+) (\S+) \d+ (\d+) (?:\S+ ){11}(\d+) /gm,
+    /^\d+ ((reuse:|once:)?(?:host|path):\S+) \d+ (\S+) (\S+) \d+ (\d+) (?:\S+ ){11}(\d+) /gm,
   );
-  for (const [, reuse, backend = '', server = '', ip = '', adminState, port] of rows) {
+  for (const [, backend = '', reuse, server = '', ip = '', adminState, port] of rows) {
     const address = (): string => backendServerName({ ip, port: Number(port) });
     // The lowest bit of srv_admin_state stands for maintenance.
     const isEnabled = Number(adminState) % 2 === 0;
@@ -128,5 +130,7 @@ export function parseHaproxyState(answer: string): HaproxyRuntimeState | null {
     const servers = backends.get(backend) ?? new Map<string, boolean>();
     backends.set(backend, servers.set(server, isEnabled));
   }
-  return { hash, isLeaving: /^0x[\da-f]+ yes$/m.test(answer), backends, backupAddresses, slots };
+  const version = /^Version: (\S+)/m.exec(answer)?.[1];
+  const isLeaving = /^0x[\da-f]+ yes$/m.test(answer);
+  return { hash, version, isLeaving, backends, backupAddresses, slots };
 }

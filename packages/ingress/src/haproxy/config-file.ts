@@ -10,8 +10,15 @@ import {
 import type { RoutePath, TrustedProxies } from '@muster/core/routes';
 import { forwardedHeaderLines, networkAclLines, trustedConnectionLines } from './client-address.ts';
 import {
+  droppedPostLines,
+  hasPostBackend,
+  postRoutingLines,
+  postServerLines,
+} from './post-reuse.ts';
+import {
   hasReuseBackend,
   noReuseAclLines,
+  postBackendOf,
   reuseBackendOf,
   reuseRoutingLines,
   reuseServerLines,
@@ -24,6 +31,7 @@ import {
   h2cBackupName,
   h2cServerOptions,
   refusingAddress,
+  routeCondition,
   serverArguments,
   serverIdOf,
 } from './tables.ts';
@@ -192,6 +200,8 @@ export function renderHaproxyConfig(
     ]),
     relay('newest', site),
     relay('newest-grpc', site, h2cServerOptions),
+    // An old worker still needs this after the last route has lost `RouteReuse=all`.
+    section('frontend dropped-posts', droppedPostLines(site.runtime)),
     ...passwords.map(userList),
     section('backend unknown', [answer(404, 'No route has this host and path.')]),
     ...hosts.flatMap((each) => backends(each, shared, own.get(each.host))),
@@ -317,10 +327,13 @@ function ownPaths({ thumbprint, isPartial }: StaticProxyConfig): Line[] {
  * a copy closes without a response, HAProxy 2 closes a client's reused connection too, and the
  * client repeats its POST; on a new connection it responds with 502 instead. Hosts whose directives
  * read the client's connection are exempt, because those would no longer work.
+ * @param reuse - the rules of `RouteReuse=all`, which take precedence. They go in the middle, because
+ * HAProxy warns of an `http-request` rule after a `use_backend` rule.
  */
 function relayOfPosts(
   hosts: readonly ProxyVirtualHost[],
   directives: ReadonlyMap<string, string>,
+  reuse: readonly string[],
 ): Line[] {
   const direct = [...directives]
     .filter(([host]) => routeHostProblem(host) === null)
@@ -343,6 +356,9 @@ function relayOfPosts(
     '.if version_before(3.0)',
     ...direct,
     ...challenged,
+    '.endif',
+    ...reuse,
+    '.if version_before(3.0)',
     `use_backend newest if !METH_GET !METH_OPTIONS !grpc !relayed !leaving ${hasRoom} !{ var(txn.direct) -m found }`,
     '.endif',
   ];
@@ -365,7 +381,7 @@ function routing(
     'http-request set-var(txn.host) req.fhdr(host),field(1,:),rtrim(.),lower',
     // Convert `GET http://host/path` to `GET /path`, because many backends reject absolute URLs.
     'http-request set-uri %[pathq] if !grpc !{ url_beg / } { path_beg / }',
-    ...relayOfPosts(hosts, directives),
+    ...relayOfPosts(hosts, directives, postRoutingLines(hosts, directives, limit)),
     // After a reload, the old HAProxy process relays to the new one, as its servers are frozen.
     'use_backend newest-grpc if { stopping } !leaving grpc',
     'use_backend newest if { stopping } !leaving',
@@ -374,8 +390,7 @@ function routing(
       paths.flatMap((route) => {
         const { path } = route;
         const name = backendNameOf(routeKey({ host, path }));
-        const below = path === '/' ? '' : ` { path,concat(/) -m beg ${path}/ }`;
-        const matches = `{ var(txn.host) -m str ${host} }${below}`;
+        const matches = routeCondition(host, path);
         const reuses = hasReuseBackend(route, directives.get(host));
         return [
           ...(reuses ? reuseRoutingLines(name, matches, limit) : []),
@@ -442,7 +457,11 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
     ]);
     if (!hasReuseBackend(route, directives)) return main;
     const servers = reuseServerLines(name, digest(name), context.runtime);
-    return [main, section(`backend ${reuseBackendOf(name)}`, [...rules, ...servers, directives])];
+    const gets = section(`backend ${reuseBackendOf(name)}`, [...rules, ...servers, directives]);
+    if (!hasPostBackend(route, directives)) return [main, gets];
+    const postServers = postServerLines(name, digest(name), context.runtime);
+    const posts = section(`backend ${postBackendOf(name)}`, [...rules, ...postServers, directives]);
+    return [main, gets, posts];
   });
 }
 

@@ -1,3 +1,5 @@
+import { isPostBackend } from './reuse.ts';
+
 /** HAProxy's counters for one route, or for one server of it, since the start of a worker. */
 export interface CounterRow {
   /** The route's main backend. */
@@ -31,8 +33,8 @@ export function parseCounters(answer: string): WorkerCounters | null {
   if (header === undefined) return null;
   const columns = new Map(header.split(',').map((name, index) => [name, index]));
   const rows = new Map<string, CounterRow>();
-  for (const [line, name, backend = '', server = ''] of body.matchAll(
-    /^((?:reuse:)?((?:host|path):[^,]+)),([^,]+),.*/gm,
+  for (const [line, name = '', backend = '', server = ''] of body.matchAll(
+    /^((?:reuse:|once:)?((?:host|path):[^,]+)),([^,]+),.*/gm,
   )) {
     const cells = line.replace(/"[^"]*"/g, '').split(',');
     const cell = (column: string): string => cells[columns.get(column) ?? -1] ?? '';
@@ -45,7 +47,9 @@ export function parseCounters(answer: string): WorkerCounters | null {
     const ended = count('stot') - count('scur') - count('wredis');
     // If a server closes during an upload, HAProxy 2.6 may record its 502 without a status.
     const missing = isRoute ? count('hrsp_other') - count('cli_abrt') : ended - responses;
-    const unanswered = Math.min(count('eresp'), Math.max(0, missing));
+    // A POST that a slot has dropped gets its 502 by a retry. A failed connect is only in `wredis`.
+    const dropped = isPostBackend(name) && !isRoute ? count('wretr') : 0;
+    const unanswered = dropped + Math.min(count('eresp'), Math.max(0, missing));
     const key = `${name}/${isRoute ? '' : server}`;
     // The main backend has counted the retried requests too. A backend's row follows its servers.
     const add = (field: 'requests' | 'errors', value: number): number =>

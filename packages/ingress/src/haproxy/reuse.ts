@@ -1,6 +1,6 @@
 import type { RoutePath } from '@muster/core/routes';
 import { backendServerName, connectionCheckOptions, refusingAddress } from './tables.ts';
-import type { BackendTable, Endpoint } from './tables.ts';
+import type { BackendTables, Endpoint } from './tables.ts';
 
 /*
  * A route with `RouteReuse=yes` has a second backend, whose servers keep their connections. They
@@ -18,7 +18,7 @@ export interface ReuseSlot {
 
 export interface SlotCommand {
   readonly type: 'slot';
-  /** The route's main backend. */
+  /** The backend that has the slot. */
   readonly backend: string;
   readonly slot: string;
   /** Null disables the slot. */
@@ -27,6 +27,14 @@ export interface SlotCommand {
 
 export function reuseBackendOf(backend: string): string {
   return `reuse:${backend}`;
+}
+
+export function postBackendOf(backend: string): string {
+  return `once:${backend}`;
+}
+
+export function isPostBackend(backend: string): boolean {
+  return backend.startsWith('once:');
 }
 
 /** A retried request passes both backends, so only directives that can run twice are possible. */
@@ -51,23 +59,43 @@ export function noReuseAclLines(maxConnections: number): string[] {
 /** Returns the frontend's rule for one route. `matches` is the condition for its host and path. */
 export function reuseRoutingLines(main: string, matches: string, maxConnections: number): string[] {
   const backend = reuseBackendOf(main);
-  // Further requests go to the main backend, which enforces the route's share of connections.
-  const hasRoom = `{ be_conn(${backend}) lt ${Math.ceil(maxConnections / 10)} }`;
+  const { acls, condition } = slotAvailability(backend, `up:${main}`, maxConnections);
   return [
-    ...slotNames.map((slot) => `acl up:${main} srv_is_up(${backend}/${slot})`),
-    `use_backend ${backend} if ${matches} METH_GET !relayed !leaving !no-reuse up:${main} ${hasRoom}`,
+    ...acls,
+    `use_backend ${backend} if ${matches} METH_GET !relayed !leaving !no-reuse ${condition}`,
   ];
+}
+
+/** Returns the frontend's condition that a backend's slots can take a request, and its ACL. */
+export function slotAvailability(
+  backend: string,
+  aclName: string,
+  maxConnections: number,
+): { acls: string[]; condition: string } {
+  return {
+    acls: slotNames.map((slot) => `acl ${aclName} srv_is_up(${backend}/${slot})`),
+    // Further requests go to the main backend, which enforces the route's share of connections.
+    condition: `${aclName} { be_conn(${backend}) lt ${Math.ceil(maxConnections / 10)} }`,
+  };
 }
 
 /**
  * The first attempt goes to a slot, and the only retry through the frontend to the main backend.
- * For that the slots have no weight: `use-server` takes them in turn, and a retry ignores it.
  * @param id - identifies the route in the name of a variable
  */
 export function reuseServerLines(main: string, id: string, runtime: string): string[] {
+  return [
+    // Idle connections delay the stop of an instance, so they are closed soon.
+    ...slotLines(main, id, '200ms'),
+    // With only one such server, HAProxy would pause before the retry.
+    ...[1, 2].map((n) => `server retry${n} '${runtime}/newest.sock' send-proxy-v2 pool-max-conn 0`),
+  ];
+}
+
+/** The slots have no weight: `use-server` takes them in turn, and the retry goes to other servers. */
+export function slotLines(main: string, id: string, purgeDelay: string): string[] {
   const turn = `proc.turn_${id}`;
-  // Idle connections delay the stop of an instance, so they are closed soon.
-  const options = `weight 0 disabled pool-purge-delay 200ms tcp-ut 5s ${connectionCheckOptions}`;
+  const options = `weight 0 disabled pool-purge-delay ${purgeDelay} tcp-ut 5s ${connectionCheckOptions}`;
   return [
     'option http-keep-alive',
     'http-reuse always',
@@ -83,24 +111,23 @@ export function reuseServerLines(main: string, id: string, runtime: string): str
         `use-server ${slot} if { srv_is_up(${slot}) } { var(txn.skip),sub(1),set-var(txn.skip) -m int lt 0 }`,
     ),
     `server-template slot ${slotNames.length} ${backendServerName(refusingAddress)} ${options}`,
-    // With only one such server, HAProxy would pause before the retry.
-    ...[1, 2].map((n) => `server retry${n} '${runtime}/newest.sock' send-proxy-v2 pool-max-conn 0`),
   ];
 }
 
 /**
- * Gives each server of the table a slot. If one cannot have any, all slots are disabled, and the
+ * Gives each server of the route a slot. If one cannot have any, all slots are disabled, and the
  * main backend takes all requests.
  * @param connected - the addresses to which HAProxy may have connections. Their slots get no other
  * address, because they would go on using those connections.
  */
 export function commandsToSyncSlots(
   backend: string,
-  table: BackendTable | undefined,
+  tables: BackendTables,
   slots: readonly ReuseSlot[],
   connected: ReadonlySet<string>,
 ): SlotCommand[] {
-  const servers = table?.servers ?? [];
+  const main = backend.slice(backend.indexOf(':') + 1);
+  const servers = tables[main]?.servers ?? [];
   const wanted = new Map(servers.map((server) => [backendServerName(server), server]));
   const free = slots.filter(
     ({ address, isEnabled }) => !isEnabled && !connected.has(address) && !wanted.has(address),
@@ -111,7 +138,8 @@ export function commandsToSyncSlots(
       server,
     ]),
   );
-  if (chosen.has(undefined) || servers.some(({ hasReuse, isH2c }) => !hasReuse || isH2c))
+  const option = isPostBackend(backend) ? 'hasPostReuse' : 'hasReuse';
+  if (chosen.has(undefined) || servers.some((server) => !server[option] || server.isH2c))
     chosen.clear();
   return slots
     .filter((slot) => slot.isEnabled !== chosen.has(slot))
@@ -119,7 +147,7 @@ export function commandsToSyncSlots(
 }
 
 export function formatReuseServerCommand({ backend, slot, to }: SlotCommand): string {
-  const server = `server ${reuseBackendOf(backend)}/${slot}`;
+  const server = `server ${backend}/${slot}`;
   if (to === null) return `disable ${server}`;
   return `set ${server} addr ${to.ip} port ${to.port};enable ${server}`;
 }

@@ -5,7 +5,7 @@ import { backendsByRoute, activeBackends, fallbackBackend } from '@muster/core/r
 
 export type BackendServer = Pick<
   RouteBackend,
-  'unit' | 'machine' | 'ip' | 'port' | 'isH2c' | 'hasReuse' | 'rules'
+  'unit' | 'machine' | 'ip' | 'port' | 'isH2c' | 'hasReuse' | 'hasPostReuse' | 'rules'
 >;
 
 export type Endpoint = Pick<BackendServer, 'ip' | 'port'>;
@@ -47,6 +47,12 @@ export function backendNameOf(key: string): string {
   const [host = ''] = key.split('/', 1);
   if (key === `${host}/`) return `host:${host}`;
   return `path:${host}:${createHash('sha256').update(key).digest('hex').slice(0, 16)}`;
+}
+
+/** Returns the frontend's condition for requests to a host at or below a path. */
+export function routeCondition(host: string, path: string): string {
+  const below = path === '/' ? '' : ` { path,concat(/) -m beg ${path}/ }`;
+  return `{ var(txn.host) -m str ${host} }${below}`;
 }
 
 /** Returns a server's address as `IP:PORT`. The port follows the last colon. */

@@ -13,7 +13,8 @@ import { withoutUnguardedServers } from '../haproxy/access-rules.ts';
 import { commandsToSyncServers } from '../haproxy/commands.ts';
 import { customBackends } from '../haproxy/config-file.ts';
 import { keepServingRemovedPaths } from '../haproxy/renamed-backends.ts';
-import { commandsToSyncSlots } from '../haproxy/reuse.ts';
+import { isPostReuseTested } from '../haproxy/post-reuse.ts';
+import { commandsToSyncSlots, isPostBackend } from '../haproxy/reuse.ts';
 import type { HaproxyCommand, HaproxyRuntimeState } from '../haproxy/commands.ts';
 import type { BackendServer, BackendTables } from '../haproxy/tables.ts';
 import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
@@ -202,9 +203,10 @@ export class BackendController {
     const isLeaving = this.#state.unit?.isLeaving ?? running.isLeaving;
     if (isLeaving !== running.isLeaving) commands.push({ type: isLeaving ? 'leave' : 'stay' });
     const connected = new Set([...this.#listed.values()].map(backendServerName));
-    const slots = [...(running.slots ?? [])].flatMap(([backend, own]) =>
-      commandsToSyncSlots(backend, this.#tables[backend], own, connected),
-    );
+    const slots = [...(running.slots ?? [])].flatMap(([backend, own]) => {
+      const isUsable = !isPostBackend(backend) || isPostReuseTested(running.version);
+      return commandsToSyncSlots(backend, isUsable ? this.#tables : {}, own, connected);
+    });
     // Slots are disabled first and enabled last, so that the main backend alone switches versions.
     // During a reload, a command could reach another worker than the one that was inspected.
     const first = [...slots.filter(({ to }) => to === null), ...commands];

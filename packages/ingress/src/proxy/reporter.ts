@@ -1,4 +1,5 @@
 import { Mutex, withTimeout } from '@muster/core';
+import { isPostReuseTested } from '../haproxy/post-reuse.ts';
 import type { BackendServer } from '../haproxy/tables.ts';
 import type { ProxyDependencies, SharedProxyState } from './proxy-state.ts';
 
@@ -58,6 +59,7 @@ export class ProxyReporter {
       refused: stored.refused.map(({ credential, message }) => ({ credential, message })),
       problem,
       probedRevision,
+      untestedVersion: isPostReuseTested(running?.version) ? undefined : running?.version,
       ...(failingRoutes.length > 0 && { failingRoutes }),
       ...(unreachable.length > 0 && {
         unreachable: unreachable

@@ -39,6 +39,14 @@ class CountingHaproxy extends LocalHaproxy {
   /** Each check of a file waits for it, and so does the reload that follows. */
   stall: Promise<unknown> = Promise.resolve();
 
+  /** Replaces the version that HAProxy reports. */
+  pretendedVersion: string | undefined;
+
+  override async inspect(): ReturnType<LocalHaproxy['inspect']> {
+    const state = await super.inspect();
+    return state && { ...state, version: this.pretendedVersion ?? state.version };
+  }
+
   override async check(...args: Parameters<LocalHaproxy['check']>): Promise<string | null> {
     await this.stall;
     return super.check(...args);
@@ -195,11 +203,12 @@ export class IngressMachine {
     }
   }
 
-  /** Waits until HAProxy reuses connections to exactly these copies. */
-  untilReused(copies: readonly Copy[]): Promise<void> {
+  /** Waits until HAProxy reuses connections to exactly these copies, for GETs or with `once` for POSTs. */
+  untilReused(copies: readonly Copy[], kind: 'reuse' | 'once' = 'reuse'): Promise<void> {
     const wanted = copies.map(({ port }) => `127.0.0.1:${port}`).sort();
     return this.until(async () => {
-      const slots = [...((await this.host.inspect())?.slots?.values() ?? [])].flat();
+      const backends = [...((await this.host.inspect())?.slots ?? [])];
+      const slots = backends.flatMap(([name, own]) => (name.startsWith(kind) ? own : []));
       const enabled = slots.flatMap(({ address, isEnabled }) => (isEnabled ? address : []));
       return enabled.sort().join() === wanted.join();
     });

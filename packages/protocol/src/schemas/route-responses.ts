@@ -68,6 +68,10 @@ const route = namedObject('Route', {
     description:
       'The ingress machines whose proxy is up, and has loaded the host and its certificate.',
   }),
+  untestedProxies: optionalList(
+    Type.Object({ machine, version: Type.String() }),
+    'The ingress machines on which its `RouteReuse=all` acts like `yes`, with their version of HAProxy.',
+  ),
   certificate: nullable(certificate, { description: 'null: the route is plain.' }),
 });
 

@@ -15,6 +15,7 @@ export const routePathFields: field.FieldReaderTable<RoutePath> = {
   hasAffinity: field.trueOrAbsent,
   timeoutMs: field.optional(field.count),
   hasReuse: field.trueOrAbsent,
+  hasPostReuse: field.trueOrAbsent,
 };
 
 export const { encode: encodeRouteHost, parse: parseRouteHost } = namedCodec<RouteHost, 'host'>(
@@ -48,6 +49,7 @@ export const { parse: parseProxyReport } = namedCodec<ProxyReport, 'machine'>('m
   thumbprint: field.optional(field.text),
   problem: field.optional(field.text),
   probedRevision: field.optional(field.count),
+  untestedVersion: field.optional(field.text),
   failingRoutes: field.optional(field.texts),
   unreachable: field.optional(
     field.objects({ unit: field.text, machine: field.text, port: field.count }),

@@ -141,6 +141,7 @@ function withSettings(
     ...(all.some(({ hasAffinity }) => hasAffinity) && { hasAffinity: true as const }),
     ...(timeoutMs !== defaultRouteTimeoutMs && { timeoutMs }),
     ...(all.some(({ hasReuse }) => hasReuse) && { hasReuse: true as const }),
+    ...(all.some(({ hasPostReuse }) => hasPostReuse) && { hasPostReuse: true as const }),
   };
 }
 
