@@ -68,7 +68,10 @@ test('join --wait waits for a server', async () => {
 });
 
 test('a backup is restored on the learner as the manual says, and the other server copies it', async () => {
-  const manual = readFileSync(resolve(__dirname, '../../../backup/restore-details.md'), 'utf8');
+  const manual = readFileSync(
+    resolve(__dirname, '../../../cluster-backup/restore-details.md'),
+    'utf8',
+  );
   const restore = manual.split(/```(?:sh)?/).find((block) => block.includes('mv "$ETCD_DATA_DIR"'));
   const { pid, address } = machines.at(2);
   await machines.etcdctl(1, 1, 'snapshot', 'save', `/proc/${pid}/root/root/muster.db`);
