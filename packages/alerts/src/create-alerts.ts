@@ -1,6 +1,6 @@
 import { findClusterProblems } from '@muster/api';
 import type { TestWebhookSender } from '@muster/api';
-import { machineDisplayNames, snapshotOrNull } from '@muster/core';
+import { isRecoveringFromUpdate, machineDisplayNames, snapshotOrNull } from '@muster/core';
 import type {
   AccessRegistry,
   ClockAndLog,
@@ -115,10 +115,11 @@ async function observeProblems(
   );
   if (!isRestorePending(snapshot.restore))
     problems.push(...absentMachineProblems(snapshot, access && holders));
+  const isExcused = (machine: string, code: string): boolean =>
+    rebootsAsPlanned(snapshot, machine) ||
+    (code !== 'packages-stopped' && isRecoveringFromUpdate(snapshot, machine, clock.now()));
   return {
-    subjects: groupProblemsBySubject(problems, names, (machine) =>
-      rebootsAsPlanned(snapshot, machine),
-    ),
+    subjects: groupProblemsBySubject(problems, names, isExcused),
     isPartial: isRestorePending(snapshot.restore) || (servers.isManaged && seen === null),
   };
 }

@@ -136,10 +136,12 @@ function textOf({ unsent, dropped }: AlertState): string {
   return [...lines, ...(more > 0 ? [`And ${more} more: see musterctl status`] : [])].join('\n');
 }
 
-function changeText({ state, title, recovery }: AlertEvent): string {
+function changeText({ state, code, title, recovery }: AlertEvent): string {
   const headline = `${state === 'began' ? 'Began' : 'Ended'}: ${title}`;
   if (recovery === undefined) return headline;
-  return [headline, 'If it is lost for good, make sure that it is off, and run:', ...recovery].join(
-    '\n  ',
-  );
+  const caption =
+    code === 'packages-stopped'
+      ? 'Check that it was taken back, and continue without the bad package:'
+      : 'If it is lost for good, make sure that it is off, and run:';
+  return [headline, caption, ...recovery].join('\n  ');
 }

@@ -8,7 +8,7 @@ type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];
 export interface AlertSubject extends OngoingAlert {
   readonly why: string;
   readonly recovery?: readonly string[];
-  /** True if all affected machines are in a planned reboot. The alert neither begins nor ends. */
+  /** True if all affected machines reboot or undo an update. The alert neither begins nor ends. */
   readonly isExcused: boolean;
 }
 
@@ -27,7 +27,7 @@ const maxCommands = 8;
 export function groupProblemsBySubject(
   problems: readonly ClusterProblem[],
   names: ReadonlyMap<string, string>,
-  isRebooting: (machine: string) => boolean,
+  isExcused: (machine: string, code: string) => boolean,
 ): ReadonlyMap<string, AlertSubject> {
   const named = (text: string): string =>
     text.replaceAll(/\b[\da-f]{32}\b/g, (id) => names.get(id) ?? id);
@@ -37,7 +37,9 @@ export function groupProblemsBySubject(
     const key = keyOf(problem);
     // Skip `notify-failing`: that alert could only be delivered once it is no longer true.
     if (code === 'notify-failing' || subjects.get(key)?.isExcused === false) continue;
-    const recovery = key.startsWith('machine/') ? recoveryOf(key, problems) : [];
+    const recovery = key.startsWith('machine/')
+      ? recoveryOf(key, problems)
+      : ownRecoveryOf(problem);
     subjects.set(key, {
       key,
       code,
@@ -47,10 +49,14 @@ export function groupProblemsBySubject(
         .slice(0, maxLength.title),
       why: named(problem.why).slice(0, maxLength.why),
       ...(recovery.length > 0 && { recovery }),
-      isExcused: machines.length > 0 && machines.every(isRebooting),
+      isExcused: machines.length > 0 && machines.every((machine) => isExcused(machine, code)),
     });
   }
   return subjects;
+}
+
+function ownRecoveryOf({ code, recovery = [] }: ClusterProblem): readonly string[] {
+  return code === 'packages-stopped' ? recovery : [];
 }
 
 /** Problems are sorted from general to specific, but users need their data before a new server. */

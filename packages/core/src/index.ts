@@ -227,14 +227,18 @@ export {
   installScopes,
   osUpdatesRequester,
   packageStates,
+  undoStages,
+  undoStates,
 } from './model/package-updates.ts';
 export type {
   Canary,
   InstallScope,
+  MachineUndo,
   PackageChange,
   PackageReport,
   PackageUpdates,
   SkippedVersion,
+  UndoReport,
   UsualCrash,
 } from './model/package-updates.ts';
 export { usageSampleCacheMs, usageBetweenSamples } from './model/usage.ts';
@@ -612,6 +616,15 @@ export {
   withMachineUpdated,
   withNewFreeze,
 } from './updates/package-rollout.ts';
+export {
+  describeUndo,
+  isRecoveringFromUpdate,
+  isRolledBack,
+  undoOf,
+  undoRefusal,
+  unfinishedUndos,
+  withUndo,
+} from './updates/package-undo.ts';
 export { machineRebootInfo, updateGroupOf } from './updates/reboot-facts.ts';
 export { parseUpdateWindow, rebootWindowState } from './updates/window.ts';
 export { backupMethods } from './options/backup.ts';

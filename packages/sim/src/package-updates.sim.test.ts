@@ -1,5 +1,4 @@
 import { requestReboot, requestUnitMove, writeCordon, writeUnits } from '@muster/api';
-import { clusterProblemsOf } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import { FakeTraffic } from './in-memory/fake-traffic.ts';
 import { PackageCluster } from './in-memory/package-cluster.ts';
@@ -40,24 +39,6 @@ async function crashAfter(...times: number[]): Promise<void> {
   await cluster.run(2000);
 }
 
-async function problems(): Promise<string[]> {
-  const nothing = {
-    copies: [],
-    pending: [],
-    absent: [],
-    stuckRollouts: [],
-    stuckRollingUpdates: [],
-  };
-  const snapshot = await cluster.snapshot();
-  const found = clusterProblemsOf({
-    ...nothing,
-    snapshot,
-    now: cluster.clock.now(),
-    silentSince: null,
-  });
-  return found.map(({ code, why }) => `${code}: ${why}`);
-}
-
 afterEach(async () => {
   await cluster.stop();
   if (cluster.violations.length > 0) throw new Error(cluster.violations.join('\n'));
@@ -84,7 +65,7 @@ test('a good update soaks on a machine without data, and a later version reaches
   await cluster.untilStage('done');
   expect(cluster.having('2')).toEqual(['m1', 'm2', 'm3']);
   expect(cluster.machines.map(({ bootId }) => bootId.at(-1))).toEqual(['2', '2', '2']);
-  expect(await problems()).toEqual([]);
+  expect(await cluster.problems()).toEqual([]);
   const { writes } = cluster.store;
   await cluster.run(2 * minuteMs);
   expect(cluster.store.writes).toBe(writes);
@@ -106,7 +87,9 @@ test.each([
   await cluster.run(2 * minuteMs);
   expect(cluster.having(version)).toEqual(['m1']);
   expect(await cluster.machine(1).up()).toEqual([]);
-  expect((await problems())[0]).toMatch(RegExp(`^packages-stopped: .*${why}[^]* app ${version}`));
+  expect((await cluster.problems())[0]).toMatch(
+    RegExp(`^packages-stopped: .*${why}[^]* app ${version}`),
+  );
 });
 
 test.each([
@@ -131,7 +114,9 @@ test.each([
     await turnOn();
     await cluster.untilStage(stage);
     expect(cluster.having('2')).toHaveLength(updated);
-    expect((await problems()).join().includes('20 of 100 responses')).toBe(stage === 'stopped');
+    expect((await cluster.problems()).join().includes('20 of 100 responses')).toBe(
+      stage === 'stopped',
+    );
   },
 );
 
@@ -184,7 +169,7 @@ test('a failed unit of the host stops the soak, although uncordon has ended the 
   await cluster.run(20_000);
   await cluster.call((writer) => writeCordon(writer, 'm1', null));
   await cluster.untilStage('stopped', 'done');
-  expect(await problems()).toEqual([expect.stringContaining('ssh.service')]);
+  expect(await cluster.problems()).toEqual([expect.stringContaining('ssh.service')]);
 });
 
 test('the soak waits for a cordoned canary, and begins again if it loses its services', async () => {
@@ -221,7 +206,7 @@ test('[nightly] an abandoned update waits for a newer version of its packages', 
   await turnOn();
   await cluster.untilStage('stopped');
   await cluster.act('abandon');
-  expect(await problems()).toEqual([]);
+  expect(await cluster.problems()).toEqual([]);
   await cluster.clock.advance(6.1 * 60 * minuteMs);
   expect([cluster.installers, (await cluster.rollout())?.stage]).toEqual([['m1'], 'abandoned']);
   cluster.archive.set('app', '3');
@@ -364,6 +349,26 @@ test('after a failure, skip and start go on without the version, and a later one
   cluster.archive.set('app', '3');
   await cluster.act('start');
   await cluster.until(() => cluster.having('3').length === 3);
+});
+
+test('a second skip works during the freeze that the first one has caused', async () => {
+  await begin('2', 1);
+  const { apt } = cluster.host('m1');
+  apt.installed.set('other', '1');
+  cluster.archive.set('other', '2');
+  await turnOn({ window: closedWindow() });
+  await cluster.untilStage('waiting');
+  apt.isDownloadSlow = true;
+  await cluster.skip('app');
+  await cluster.run(5000);
+  expect((await cluster.rollout())?.stage).toBe('downloading');
+  expect(await cluster.skip('other')).toMatchObject({
+    versions: [{ version: '2' }],
+    installedOn: [],
+  });
+  apt.isDownloadSlow = false;
+  await cluster.untilStage('done');
+  expect(cluster.installers).toEqual([]);
 });
 
 test('start freezes again for a pending machine that has lost its downloads', async () => {

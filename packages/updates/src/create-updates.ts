@@ -1,6 +1,8 @@
 import { existsSync } from 'node:fs';
 import { release } from 'node:os';
-import { untilAborted } from '@muster/core';
+import { hasLease, untilAborted } from '@muster/core';
+import type { Log } from '@muster/core';
+import { etcdClientConfigOf, readMembership } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { BusOsRebootServices } from '@muster/systemd';
@@ -8,13 +10,15 @@ import type { LocalExecRunner } from '@muster/systemd';
 import { Apt, hasApt } from './apt/apt.ts';
 import { PackageInstaller } from './package-installer.ts';
 import { openBootStateFile, OsStateReporter, readOsVersion } from './os-state-reporter.ts';
-import { localEtcdMemberIds } from './local-members.ts';
+import { localEtcdMemberIds, otherEtcdServers } from './local-members.ts';
 import { hostSources, watchOutdatedUnits } from './outdated-units.ts';
 import { rebootRequiredFile } from './reboot-need.ts';
 import { runShellCommand } from './shell-command.ts';
 import type { ShellCommandResult } from './shell-command.ts';
 import { RebootController } from './reboot-controller.ts';
 import type { RebootControllerOptions } from './reboot-controller.ts';
+import { Rollback } from './rollback.ts';
+import { KeptSystem } from './undo/update-undo.ts';
 
 const commandTimeoutMs = { needed: 30_000, reboot: 10 * 60_000 };
 
@@ -53,7 +57,8 @@ export async function createOsUpdates(
   const manager = new Apt({ bootId, env });
   const records = registry.packageUpdates;
   const shared = { maintenance: () => registry.maintenance(), state, clock, log };
-  const installer = new PackageInstaller({ ...shared, machine, manager, records });
+  const rollback = createRollback(context, log);
+  const installer = new PackageInstaller({ ...shared, machine, manager, rollback, records });
   const run = async (signal: AbortSignal): Promise<void> => {
     const host = new BusOsRebootServices({ env, clock, log });
     const loop = new RebootController({
@@ -76,4 +81,29 @@ export async function createOsUpdates(
     await host.close();
   };
   return { run };
+}
+
+function createRollback(
+  { config, running, registry, clock, env }: ComponentContext & { readonly registry: Registry },
+  log: Log,
+): Rollback {
+  const { id } = running.machine;
+  return new Rollback({
+    machine: id,
+    undo: new KeptSystem({ env }),
+    otherServers: async () => {
+      // The servers may have changed since musterd has read its configuration.
+      const membership = await readMembership(config.state);
+      if (typeof membership === 'string') throw new Error(membership);
+      const { endpoints } = membership ? etcdClientConfigOf(membership, config.state) : config.etcd;
+      return otherEtcdServers(endpoints, membership?.address ?? running.machine.address);
+    },
+    stickyUnits: () =>
+      [...registry.pins.snapshot().records.values()].flatMap(({ unit, machine }) =>
+        machine === id ? unit : [],
+      ),
+    hasLease: () => hasLease(registry.agent.lease(), clock.monotonic()),
+    clock,
+    log,
+  });
 }

@@ -34,6 +34,28 @@ export async function etcdMemberIdsOn(
   return findMembers(members, machine.hostname, (address) => address === machine.address);
 }
 
+/**
+ * Returns the endpoints of etcd on other machines, and how many of them a majority needs.
+ * @throws if the name service does not answer
+ */
+export async function otherEtcdServers(endpoints: readonly string[], published: string | null) {
+  const all = endpoints
+    .filter((endpoint) => endpoint.startsWith('http'))
+    .map((endpoint) => {
+      const url = new URL(endpoint);
+      const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
+      return { host: url.hostname.replaceAll(/[[\]]/g, ''), port };
+    });
+  const local = await localEtcdMemberIds(
+    all.map(({ host }) => ({ id: host, hosts: [host] })),
+    published,
+  );
+  const servers = all.filter(({ host }) => !local.includes(host));
+  const majority = Math.floor(endpoints.length / 2) + 1;
+  const quorum = Math.min(servers.length, Math.max(0, majority - local.length));
+  return { servers, quorum };
+}
+
 async function findMembers(
   members: readonly MemberLocation[],
   name: string,

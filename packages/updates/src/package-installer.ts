@@ -1,4 +1,4 @@
-import { ReconcileLoop, StoreUnavailableError } from '@muster/core';
+import { ReconcileLoop, StoreUnavailableError, unfinishedUndos } from '@muster/core';
 import type {
   ClockAndLog,
   Maintenance,
@@ -8,13 +8,15 @@ import type {
 } from '@muster/core';
 import type { PackageManager } from './apt/apt.ts';
 import type { OsStateReporter } from './os-state-reporter.ts';
+import type { Rollback } from './rollback.ts';
 
 interface PackageInstallerOptions extends ClockAndLog {
   readonly machine: string;
   readonly manager: PackageManager;
+  readonly rollback: Rollback;
   readonly records: Pick<WatchedRecords<PackageUpdates>, 'snapshot' | 'onChange'>;
   readonly maintenance: () => Maintenance | null;
-  readonly state: Pick<OsStateReporter, 'found'>;
+  readonly state: Pick<OsStateReporter, 'found' | 'findings'>;
 }
 
 /** The pause between two passes, while apt is at work or about to be, and otherwise. */
@@ -44,18 +46,26 @@ export class PackageInstaller {
   /** Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const unsubscribe = this.#options.records.onChange(() => this.#loop.kick());
-    await this.#loop.run(signal);
+    await Promise.all([this.#loop.run(signal), this.#options.rollback.reportContact(signal)]);
     unsubscribe();
   }
 
   async #pass(): Promise<void> {
-    const { machine, records, state } = this.#options;
-    const isInvolved = ({ begun }: PackageUpdates): number => (begun.includes(machine) ? 1 : 0);
+    const { machine, records, rollback, state } = this.#options;
+    const isInvolved = (updates: PackageUpdates): number =>
+      Number(
+        updates.begun.includes(machine) ||
+          unfinishedUndos(updates).some((undo) => undo.machine === machine),
+      );
     // A machine that has changed its group is in two records. It finishes a begun update first.
     const [updates] = [...records.snapshot().records.values()]
       .filter(({ machines }) => machines.includes(machine))
       .sort((a, b) => isInvolved(b) - isInvolved(a) || b.frozenAt - a.frozenAt);
-    const packages = updates === undefined ? null : await this.#follow(updates);
+    const isUndoing = await rollback.follow(updates);
+    const packages =
+      updates === undefined
+        ? null
+        : await rollback.addTo(this.#withLastPlan(await this.#follow(updates, isUndoing)), updates);
     state.found({ packages });
     const isBusy =
       packages?.state === 'downloading' ||
@@ -64,14 +74,23 @@ export class PackageInstaller {
     this.#loop.setResync(isBusy ? resyncMs.busy : resyncMs.idle);
   }
 
+  /** Keeps the pending versions in the report during a download, so that they can be skipped. */
+  #withLastPlan(report: PackageReport): PackageReport {
+    const last = this.#options.state.findings.packages;
+    const isPending = last?.state === 'ready' || last?.state === 'downloading';
+    return report.state === 'downloading' && isPending ? { ...report, plan: last.plan } : report;
+  }
+
   /** Starts the step that is due, and returns the report. */
-  async #follow(updates: PackageUpdates): Promise<PackageReport> {
-    const { machine, manager, maintenance, log } = this.#options;
+  async #follow(updates: PackageUpdates, isUndoing: boolean): Promise<PackageReport> {
+    const { machine, manager, rollback, maintenance, log } = this.#options;
     const { frozenAt, install, pending, begun, canary } = updates;
     const watched = canary?.machine === machine ? Object.keys(canary.packages) : [];
     const report = await manager.report(frozenAt, watched);
     if (report === null) {
       const empty = { frozenAt, plan: [], keptBack: [] };
+      if (isUndoing)
+        return { ...empty, state: 'unavailable', error: 'it has to reboot after an undo' };
       // A download after the others have finished theirs could get newer versions.
       if (pending !== undefined || install === undefined)
         return { ...empty, state: 'unavailable', error: 'it waits for the next freeze' };
@@ -83,8 +102,10 @@ export class PackageInstaller {
     const task = maintenance()?.task;
     const isDrained = task?.type === 'reboot' && task.state === 'draining';
     if (report.state !== 'ready' || !begun.includes(machine) || !isDrained) return report;
+    // An installation that was interrupted before dpkg began leaves no trace in apt's report.
+    if (await rollback.hasGivenUp(frozenAt)) return report;
     log.info({ packages: report.plan.map(({ name }) => name) }, 'installing packages');
-    await manager.install(frozenAt);
+    await manager.install(frozenAt, await rollback.prepare(updates));
     return { ...report, state: 'installing' };
   }
 }

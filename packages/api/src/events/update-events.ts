@@ -1,4 +1,4 @@
-import { describePackages, formatTimeSpan } from '@muster/core';
+import { describePackages, describeUndo, formatTimeSpan, isRolledBack, undoOf } from '@muster/core';
 import type { PackageUpdates } from '@muster/core';
 import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
@@ -36,7 +36,7 @@ export function packageUpdatesEvent(change: RecordChangeOf<'packages'>): EventCo
   const settings =
     after?.install === undefined
       ? 'install=off'
-      : `install=${after.install} soak=${formatTimeSpan(after.soakMs)}`;
+      : `install=${after.install} soak=${formatTimeSpan(after.soakMs)}${after.rollback ? ' rollback=on' : ''}`;
   const isSetting = details.changed.some((name) => name === 'install' || name === 'soakMs');
   const what =
     before === null || after === null || isSetting ? settings : describeProgress(before, after);
@@ -58,6 +58,7 @@ function describeProgress(before: PackageUpdates, after: PackageUpdates): string
   const list = describePackages(canary ?? { packages: {} });
   const machine = shortMachineId(canary?.machine ?? '');
   if (after.release !== before.release) return `release=${after.release ?? ''}`;
+  if (after.rollback !== before.rollback) return `rollback=${after.rollback ? 'on' : 'off'}`;
   const skipped = (after.skipped ?? []).map(({ source, version }) => `${source} ${version}`);
   if (skipped.length !== (before.skipped?.length ?? 0))
     return `the skipped versions are now: ${skipped.join(', ') || 'none'}`;
@@ -66,6 +67,11 @@ function describeProgress(before: PackageUpdates, after: PackageUpdates): string
     return `${shortMachineId(installer)} installs ${canary ? list : 'them'}`;
   if (startedBy !== undefined && startedBy.at !== before.startedBy?.at)
     return `${startedBy.by} has started the rollout`;
+  const undo = canary?.undos?.find((each) => each.stage !== undoOf(before, each.machine)?.stage);
+  if (undo !== undefined && stage === was)
+    return describeUndo({ ...undo, machine: shortMachineId(undo.machine) });
+  if (isRolledBack(before.canary) && canary === undefined)
+    return 'the rollout continues, because a package that was taken back has a later version';
   if (before.canary !== undefined && canary === undefined)
     return `${describePackages(before.canary)} may go to the other machines`;
   const repeatedFor = canary?.soak?.repeatedFor?.[before.canary?.soak?.repeatedFor?.length ?? 0];

@@ -94,7 +94,7 @@ export const osUpdateOperations: OperationsByPath = {
   '/v1/updates/{group}/packages': {
     POST: {
       changesUnits: true,
-      summary: "Starts, accepts or abandons the rollout of a group's package updates.",
+      summary: "Starts, accepts, abandons or undoes the rollout of a group's package updates.",
       body: schemas.packageActionRequest,
       responses: { 200: schemas.packageActionResponse },
       errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],

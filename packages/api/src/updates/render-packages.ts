@@ -2,6 +2,7 @@ import {
   awaitedInstallation,
   isCordonedOrDraining,
   rebootWindowState,
+  undoRefusal,
   unexercisedServices,
   updateGroupOf,
 } from '@muster/core';
@@ -26,11 +27,15 @@ export function packageRolloutStage({
 export function renderPackageRollout(snapshot: ClusterSnapshot, updates: PackageUpdates): Rollout {
   const { group, install = null, soakMs, frozenAt, pending = [], startedBy, canary } = updates;
   const stage = packageRolloutStage(updates);
-  const { release, skipped = [] } = updates;
-  const choices = { ...(release !== undefined && { release }), skipped: [...skipped] };
+  const { release, rollback, skipped = [] } = updates;
+  const choices = {
+    ...(release !== undefined && { release }),
+    ...(rollback && { rollback }),
+    skipped: [...skipped],
+  };
   const common = { group, install, soakMs, ...choices, frozenAt, stage, pending: [...pending] };
   if (canary === undefined) return { ...common, canary: null };
-  const { machine, packages, sources = {}, soak, failure } = canary;
+  const { machine, packages, sources = {}, soak, failure, undos } = canary;
   const soakEndsAt =
     soak?.unexercised === undefined ? null : soak.since + Math.max(soakMs, soak.minMs ?? 0);
   const settings = startedBy === undefined ? snapshot.updateGroups.get(group) : undefined;
@@ -49,6 +54,7 @@ export function renderPackageRollout(snapshot: ClusterSnapshot, updates: Package
       othersFollowAt: soakEndsAt === null || isLast ? null : Math.max(soakEndsAt, opensAt ?? 0),
       notExercised: [...unexercised].sort(),
       failure: failure?.why ?? null,
+      ...(undos && { undos: [...undos] }),
     },
   };
 }
@@ -61,10 +67,12 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
     const isLeftOut = updates?.install !== undefined && machine.system?.rebootNeed === 'no';
     return isLeftOut ? { state: 'unknown', why: reasons.unavailable } : {};
   }
-  const { state, plan, keptBack, error = null, sourceError, grubNeedsDisk } = report;
+  const { state, plan, keptBack, error = null, sourceError, grubNeedsDisk, undo } = report;
   const changes = plan.map(({ name, source = name, from = null, to, isSecurity = false }) => {
     return { name, source, from, to, isSecurity };
   });
+  const refusal =
+    undo?.state === 'kept' && updates?.canary && undoRefusal(updates.canary, machine.id, report);
   const packages = {
     state,
     changes,
@@ -72,7 +80,16 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
     error,
     ...(sourceError !== undefined && { sourceError }),
     ...(grubNeedsDisk && { grubNeedsDisk }),
+    ...(undo && {
+      undo: {
+        ...undo,
+        ...(refusal && { refusal }),
+        stickyUnits: stickyUnitsOn(snapshot, machine.id),
+      },
+    }),
   };
+  if (undo?.state === 'rebooted')
+    return { packages, state: 'waiting', why: 'it has taken its update back' };
   const isAwaited = awaitedInstallation(snapshot, machine.id) !== undefined;
   const isCurrent = state === 'booted' || (state === 'ready' && plan.length === 0 && !isAwaited);
   const awaitsSoak = updates?.canary?.machine === machine.id && updates.begun.includes(machine.id);
@@ -87,6 +104,10 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
   const mayBeCurrent = !isKnown && machine.system?.rebootNeed !== 'yes';
   const why = `${reasons[state]}${error === null ? '' : `: ${error}`}`;
   return { packages, state: mayBeCurrent ? 'unknown' : 'waiting', why };
+}
+
+function stickyUnitsOn({ pins }: ClusterSnapshot, id: string): string[] {
+  return [...pins.values()].flatMap(({ unit, machine }) => (machine === id ? unit : [])).sort();
 }
 
 /** The leader's reason replaces these for a machine that it is going to update. */

@@ -33,7 +33,8 @@ export async function writeUpdateGroup(
   const body = await retryWithSnapshot(writer, message, async (snapshot) => {
     // Settings of packages are checked before anything is written.
     changesPackages =
-      (patch === null || ['install', 'soakMs', 'release'].some((key) => key in patch)) &&
+      (patch === null ||
+        ['install', 'soakMs', 'release', 'rollback'].some((key) => key in patch)) &&
       (packagesIn(snapshot) !== null || snapshot.packageUpdates.has(name));
     const stored = snapshot.updateGroups.get(name);
     if (isSetting) assertFeatureSupported(snapshot, 'reboots');

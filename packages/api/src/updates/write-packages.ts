@@ -3,15 +3,19 @@ import {
   defaultSoakMs,
   InvalidInputError,
   isInstallingPackages,
+  isRolledBack,
   machinesOfGroup,
   NotFoundError,
   osUpdatesRequester,
   packageReportOf,
+  undoRefusal,
+  unfinishedUndos,
   updatesCommand,
   withMachineUpdated,
   withNewFreeze,
+  withUndo,
 } from '@muster/core';
-import type { ClusterSnapshot, Origin, PackageUpdates } from '@muster/core';
+import type { Canary, ClusterSnapshot, Origin, PackageUpdates } from '@muster/core';
 import type { PackageAction, UpdateGroupPatch } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteContext } from '../http/context.ts';
@@ -19,7 +23,7 @@ import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot } from '../http/retry.ts';
 import { writeCordon } from '../machines/write-maintenance.ts';
 
-type Settings = Pick<UpdateGroupPatch, 'install' | 'soakMs' | 'release'>;
+type Settings = Pick<UpdateGroupPatch, 'install' | 'soakMs' | 'release' | 'rollback'>;
 
 /**
  * Returns the group's record with new settings, or null if none is needed.
@@ -34,17 +38,25 @@ export function withPackageSettings(
   at: number,
 ): PackageUpdates | null {
   const empty = { group, soakMs: defaultSoakMs, frozenAt: 0, machines: [], begun: [], soaked: {} };
-  const { install: before, ...stored }: PackageUpdates = snapshot.packageUpdates.get(group) ?? {
+  const { install: before, ...record }: PackageUpdates = snapshot.packageUpdates.get(group) ?? {
     ...empty,
     modRevision: 0,
   };
-  const { install = before ?? null, soakMs, release }: Settings = settings ?? { install: null };
+  const {
+    install = before ?? null,
+    soakMs,
+    release,
+    rollback,
+  }: Settings = settings ?? { install: null };
+  const stored = withRollback(record, rollback);
   const hasOpenCanary = stored.canary !== undefined && stored.canary.isAbandoned !== true;
-  const isUnderWay = stored.begun.length > 0 || hasOpenCanary;
+  const isUnderWay = stored.begun.length > 0 || hasOpenCanary || unfinishedUndos(stored).length > 0;
   if (install === null) {
-    if (soakMs !== undefined || release !== undefined)
+    const given = { soak: soakMs !== undefined, release: release !== undefined, rollback };
+    const [key] = Object.entries(given).find(([, isGiven]) => isGiven) ?? [];
+    if (key !== undefined)
       throw new InvalidInputError(
-        `${soakMs === undefined ? 'release' : 'soak'}= applies to packages, so it needs install=all or install=security`,
+        `${key}= applies to packages, so it needs install=all or install=security`,
       );
     // Without the canary's record, the next rollout would take its packages to a second machine.
     if (isUnderWay || stored.canary !== undefined) return stored;
@@ -56,6 +68,7 @@ export function withPackageSettings(
       'release= needs install=all, because an upgrade changes all packages',
     );
   assertFeatureSupported(snapshot, release === undefined ? 'packages' : 'packageChoices');
+  if (rollback === true) assertFeatureSupported(snapshot, 'packageRollback');
   const next = withRelease({ ...stored, install, soakMs: soakMs ?? stored.soakMs }, release);
   if (install === before) return next;
   const lacking = machinesOfGroup(snapshot, group).find(({ system }) => system?.hasApt !== true);
@@ -64,6 +77,11 @@ export function withPackageSettings(
     throw new HttpError(409, 'not-now', message);
   }
   return isUnderWay ? next : withNewFreeze(snapshot, next, at);
+}
+
+function withRollback(updates: PackageUpdates, isOn: boolean | undefined): PackageUpdates {
+  const { rollback: wasOn, ...rest } = updates;
+  return (isOn ?? wasOn) === true ? { ...rest, rollback: true } : rest;
 }
 
 function withRelease(updates: PackageUpdates, release: Settings['release']): PackageUpdates {
@@ -105,7 +123,7 @@ export function changePackageUpdates(
 }
 
 /**
- * Starts, accepts or abandons the package rollout of a group.
+ * Starts, accepts, abandons or undoes the package rollout of a group.
  * @throws {NotFoundError} if the group installs no packages
  * @throws {HttpError} 409 if the action does not apply now
  */
@@ -120,12 +138,14 @@ export async function actOnPackageRollout(
     const updates = snapshot.packageUpdates.get(group);
     if (updates === undefined || (action === 'start' && updates.install === undefined))
       throw installsNoPackages(group);
+    if (action === 'start' || action === 'accept') assertNoUndoRuns(snapshot, updates);
     if (action === 'start') return started(snapshot, updates, { ...writer.origin, at });
     const { canary } = updates;
     if (canary === undefined)
       throw notNow(
         `no machine of the group ${group} is soaking packages or has failed; to hold a rollout, run \`musterctl updates pause\``,
       );
+    if (action === 'undo') return undone(snapshot, updates, canary, { by: writer.origin.by, at });
     const { task, cordon } = snapshot.maintenance.get(canary.machine) ?? {};
     if (task?.type === 'reboot' && updates.begun.includes(canary.machine))
       throw notNow(
@@ -147,12 +167,51 @@ export async function actOnPackageRollout(
       );
     }
     const failure = canary.failure ?? { why: `${writer.origin.by} has abandoned it.`, at };
-    const abandoned = { ...canaryToRepair(canary), failure, isAbandoned: true as const };
+    const { soak: _soak, ...abandoned } = { ...canary, failure, isAbandoned: true as const };
     const begun = updates.begun.filter((id) => id !== canary.machine);
     return { ...updates, pending: [], begun, canary: abandoned };
   });
   if (drained !== undefined) await writeCordon(writer, drained, null);
   return { revision };
+}
+
+function assertNoUndoRuns(snapshot: ClusterSnapshot, updates: PackageUpdates): void {
+  const busy = unfinishedUndos(updates).find(
+    ({ machine, stage }) =>
+      stage !== 'wanted' || packageReportOf(snapshot, updates, machine) !== undefined,
+  );
+  if (busy === undefined) return;
+  throw notNow(
+    `${nameOf(snapshot, busy.machine)} is taking the update back: try again when \`musterctl updates\` says that it serves again`,
+  );
+}
+
+/** Stops the rollout, and asks the leader to roll the canary back. */
+function undone(
+  snapshot: ClusterSnapshot,
+  updates: PackageUpdates,
+  { soak: _soak, ...canary }: Canary,
+  { by, at }: { readonly by: string; readonly at: number },
+): PackageUpdates {
+  const { machine } = canary;
+  const name = nameOf(snapshot, machine);
+  assertFeatureSupported(snapshot, 'packageRollback');
+  if (unfinishedUndos(updates).length > 0) return updates;
+  if (isRolledBack(canary)) throw notNow(`${name} has taken the update back already`);
+  const report = packageReportOf(snapshot, updates, machine);
+  if (report === undefined || (updates.begun.includes(machine) && report.state !== 'booted'))
+    throw notNow(`${name} is absent or being updated: try again when it has rebooted`);
+  const refusal = undoRefusal(canary, machine, report);
+  const hint = updates.rollback ? '' : '. For later updates, set rollback=on';
+  if (refusal !== null)
+    throw notNow(`${name} cannot take the update back, because ${refusal}${hint}`);
+  const failure = canary.failure ?? { why: `${by} has asked to take it back.`, at };
+  const begun = updates.begun.filter((id) => id !== machine);
+  return {
+    ...updates,
+    begun,
+    canary: withUndo({ ...canary, failure }, { machine, stage: 'wanted' }),
+  };
 }
 
 /** A rollout under way keeps its versions. Any other gets a new freeze, and its canary goes first. */
@@ -180,6 +239,7 @@ function started(
   if (busy[0] !== undefined)
     throw notNow(`${nameOf(snapshot, busy[0])} is still being updated: see \`musterctl updates\``);
   const next = { ...withNewFreeze(snapshot, updates, startedBy.at ?? 0), startedBy };
+  if (isRolledBack(canary)) return next;
   if (canary !== undefined && next.machines.includes(canary.machine))
     return { ...next, canary: canaryToRepair(canary) };
   if (canary === undefined || canary.isAbandoned === true) return next;

@@ -1,4 +1,4 @@
-import { NotFoundError, packageReportOf } from '@muster/core';
+import { NotFoundError, packageReportOf, undoOf } from '@muster/core';
 import type { ClusterSnapshot, PackageUpdates } from '@muster/core';
 import type { PackageSkipRequest, PackageSkipsBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -47,9 +47,17 @@ export async function writePackageSkips(
 
 function offersOf(snapshot: ClusterSnapshot, updates: PackageUpdates): Offer[] {
   const { machines, begun, canary } = updates;
+  const keepsUpdate = (id: string): boolean =>
+    (undoOf(updates, id)?.stage ?? 'failed') === 'failed';
   const offers = machines.flatMap((machine) => {
-    const { plan = [], state } = packageReportOf(snapshot, updates, machine) ?? {};
-    const isTaken = state !== 'ready' || begun.includes(machine);
+    // During a freeze, the versions of the last one are those that the user has seen.
+    const report =
+      updates.pending === undefined
+        ? snapshot.machines.get(machine)?.system?.packages
+        : packageReportOf(snapshot, updates, machine);
+    const { plan = [], state } = report ?? {};
+    const hasBegun = (state !== 'ready' && state !== 'downloading') || begun.includes(machine);
+    const isTaken = hasBegun && keepsUpdate(machine);
     return plan.map(({ name, source = name, to }) => ({
       name,
       source,
@@ -61,8 +69,9 @@ function offersOf(snapshot: ClusterSnapshot, updates: PackageUpdates): Offer[] {
   // The canary may be unreachable, or have its versions from an earlier freeze.
   if (canary !== undefined) {
     const { machine, packages, sources } = canary;
+    const isTaken = keepsUpdate(machine);
     for (const [name, version] of Object.entries(packages))
-      offers.push({ name, source: sources?.[name] ?? name, version, machine, isTaken: true });
+      offers.push({ name, source: sources?.[name] ?? name, version, machine, isTaken });
   }
   // These texts come from one machine, and become pins on all of them.
   return offers.filter((offer) => /^[\w+.:-]+=[\w+.:~-]+$/.test(keyOf(offer)));

@@ -207,10 +207,11 @@ export const machineHelp = {
   },
   'updates set': {
     details:
-      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 1h). release is the codename of the next release of the system, and confirms the upgrade to it. slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes release, zone or window.',
+      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 1h). rollback is on or off, and lets a machine take a failed update back (default: off). release is the codename of the next release of the system, and confirms the upgrade to it. slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes release, zone or window.',
     examples: [
       ['updates set slots=1', 'reboots one machine after the other, at any time'],
       ['updates set install=all soak=12h window=02:00/4h', 'also installs packages, at night'],
+      ['updates set rollback=on', 'lets machines take a failed update back'],
       ["updates set 'window=Sat 02:00/4h Europe/Berlin'", 'reboots only early on Saturdays'],
       ['updates set workers slots=3 zone=az', 'sets this for machines with update-group=workers'],
     ],
@@ -219,7 +220,7 @@ export const machineHelp = {
   'updates resume': { examples: [['updates resume workers', 'resumes this group']] },
   'updates start': {
     details:
-      'The machines download their updates and install them in turn. The first one still has to pass its soak. A rollout that is under way keeps its versions. After a failure, the machine that has failed goes first.',
+      'The machines download their updates and install them in turn. The first one still has to pass its soak. A rollout that is under way keeps its versions. After a failure, the machine that has failed goes first, unless it has taken the update back.',
     examples: [['updates start', 'updates the default group now']],
   },
   'updates accept': {
@@ -227,6 +228,11 @@ export const machineHelp = {
   },
   'updates abandon': {
     examples: [['updates abandon', 'keeps a bad update from the other machines']],
+  },
+  'updates undo': {
+    details:
+      'This needs rollback=on since before the installation, and works until the soak has ended. The canary is drained, gets its old files back, reboots and serves again. The rollout stays stopped until "updates start", or until one of the packages has a later version.',
+    examples: [['updates undo', 'takes back an update whose harm muster has not noticed']],
   },
   'updates skip': {
     details:

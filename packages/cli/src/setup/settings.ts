@@ -125,6 +125,8 @@ async function updatesChanges(
       await first.host.change('musterctl', { args: ['updates', 'set', ...settings], onLine });
     // This comes second, so that a failure leaves no host without any updates.
     for (const { host } of managed) await host.change('turn-off-unattended-upgrades');
+    if (window !== undefined && chosen?.rollback !== true)
+      onLine('To let machines take a failed update back: musterctl updates set rollback=on');
   };
   return [{ name: 'OS updates', text: parts.filter(Boolean).join('; '), apply }];
 }

@@ -1,5 +1,6 @@
 import {
   describePackages,
+  describeUndo,
   escapeControls,
   formatTimeSpan,
   groupBy,
@@ -27,6 +28,7 @@ export function packageLines(body: OsUpdatesBody, display: Display): string[] {
     const notes = [
       `Packages of the group ${rollout.group}: ${packageSettings(rollout)}, frozen ${ageText(rollout.frozenAt, display.now)} ago`,
       ...stageLines(rollout, display),
+      ...rollbackLines(rollout, rows),
       ...leftOutLines(rollout, rows),
     ];
     const table = pendingTable(rows, display);
@@ -34,13 +36,37 @@ export function packageLines(body: OsUpdatesBody, display: Display): string[] {
   });
 }
 
-export function packageSettings({ install, soakMs, release }: Rollout): string {
+export function packageSettings({ install, soakMs, rollback, release }: Rollout): string {
   const soak = formatTimeSpan(soakMs).replaceAll(' ', '');
-  return `install=${install ?? 'off'} soak=${soak}${release ? ` release=${release}` : ''}`;
+  return `install=${install ?? 'off'} soak=${soak}${rollback ? ' rollback=on' : ''}${release ? ` release=${release}` : ''}`;
 }
 
 export function listSkippedVersions(versions: PackageSkipsBody['versions']): string {
   return versions.map(({ source, version }) => `${source} ${version}`).join(', ');
+}
+
+/** Says how far the rollbacks are, and what the other machines could take back. */
+function rollbackLines({ canary }: Rollout, rows: readonly Row[]): string[] {
+  const undos = canary?.undos ?? [];
+  if (undos.length > 0) return undos.map(describeUndo);
+  return [...groupBy(rows, undoAbility)].flatMap(([ability, alike]) =>
+    ability === null
+      ? []
+      : `Rollback on ${shortList(alike.map(({ machine }) => machine))}: ${ability}`,
+  );
+}
+
+function undoAbility({ packages }: Row): string | null {
+  if (packages?.undo === undefined) return null;
+  const { state, refusal, bootsOnce, stickyUnits } = packages.undo;
+  if (refusal !== undefined) return `not possible, because ${refusal}`;
+  const limit =
+    stickyUnits.length === 0
+      ? ''
+      : `; refused once ${shortList(stickyUnits)} has run a changed program`;
+  if (state === 'kept') return `the old files are kept${limit}`;
+  if (state !== 'none') return null;
+  return `packages, ${bootsOnce ? 'and also' : 'but not'} a system that fails to boot${limit}`;
 }
 
 function leftOutLines({ skipped = [] }: Rollout, rows: readonly Row[]): string[] {

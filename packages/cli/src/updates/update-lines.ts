@@ -8,6 +8,7 @@ import { outdatedUnitLines } from './outdated-lines.ts';
 import { packageLines, packageSettings } from './package-lines.ts';
 
 export type MachineOsUpdateRow = OsUpdatesBody['machines'][number];
+type Rollout = NonNullable<OsUpdatesBody['packageRollouts']>[number];
 type Group = OsUpdatesBody['groups'][number];
 
 /** The output of `musterctl updates`: a table of groups, and one of machines. */
@@ -29,7 +30,10 @@ export function osUpdateStatusLines(
   const rows = machines.map((each) => [
     nameOf(each.machine),
     ...ifSeveral(each.group),
-    stateCell(each, rollouts.find(({ canary }) => canary?.machine === each.machine)?.stage),
+    stateCell(
+      each,
+      rollouts.find(({ canary }) => canary?.machine === each.machine),
+    ),
     ageText(each.since, now),
     escapeControls(
       `${each.version ?? '-'}${each.nextVersion === null ? '' : ` -> ${each.nextVersion}`}`,
@@ -124,9 +128,15 @@ function groupState(
     : { text: `${count}, paused by ${group.paused.by}`, colour: 'yellow' };
 }
 
-/** @param stage - that of the package rollout whose canary the machine is */
-function stateCell({ state, problem, task }: MachineOsUpdateRow, stage?: string): TableCell {
-  if (stage === 'stopped' && task !== 'reboot') return { text: 'failed', colour: 'red' };
+/** @param rollout - the package rollout whose canary the machine is */
+function stateCell(
+  { machine, state, problem, task }: MachineOsUpdateRow,
+  rollout?: Rollout,
+): TableCell {
+  const { stage, canary } = rollout ?? {};
+  const isUndone = canary?.undos?.find((undo) => undo.machine === machine)?.stage === 'done';
+  if (stage === 'stopped' && !isUndone && task !== 'reboot')
+    return { text: 'failed', colour: 'red' };
   if (stage === 'soaking') return { text: 'soaking', colour: 'yellow' };
   // Say "current", because `updated` only means that no reboot is needed.
   if (state === 'updated') return 'current';

@@ -32,6 +32,7 @@ const firstVersions = {
   forgetRuns: 16,
   packages: 17,
   packageChoices: 22,
+  packageRollback: 22,
   firewall: 18,
   routeReuse: 19,
   postReuse: 22,

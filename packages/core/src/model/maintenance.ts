@@ -64,7 +64,7 @@ export interface RebootTask extends Omit<DrainTask, 'type' | 'state'> {
   readonly state: (typeof rebootStates)[number];
   /** The leader started the reboot because the machine needs one. Absent if a user requested it. */
   readonly isUpdate?: true;
-  /** A user requested this reboot while the machine was in `checking` after an earlier one. */
+  /** The machine has its slot already: a user reboots it during `checking`, or it undoes an update. */
   readonly isRepeated?: true;
   /** The drain only waits for jobs now. Their triggers are stopped until the machine has booted. */
   readonly pausesJobs?: true;

@@ -34,7 +34,7 @@ export interface AlertEvent extends OngoingAlert {
   readonly id: string;
   readonly state: 'began' | 'ended';
   readonly why: string;
-  /** The commands to run if the machine is lost for good. */
+  /** The commands to run if the machine is lost for good, or after the rollback of an OS update. */
   readonly recovery?: readonly string[];
   /** When the problem began or ended, in ms since the epoch. */
   readonly at: number;

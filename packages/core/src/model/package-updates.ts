@@ -53,6 +53,38 @@ export const packageStates = [
   'booted',
 ] as const;
 
+/**
+ * The state of a machine's files from before an update:
+ * - `none`, `kept`: it has none for this freeze, or has them.
+ * - `undoing`, `undone`, `rebooted`: it puts them back, has done so, and has rebooted since.
+ */
+export const undoStates = ['none', 'kept', 'undoing', 'undone', 'rebooted'] as const;
+
+export interface UndoReport {
+  readonly state: (typeof undoStates)[number];
+  /** Why the machine cannot take this update back, or could not take the next one back. */
+  readonly refusal?: string;
+  /** A sentence that says why it has given the update up. */
+  readonly cause?: string;
+  /** Only with `none`: the old kernel would return if a new one did not boot. */
+  readonly bootsOnce?: true;
+}
+
+/**
+ * The leader's progress with a machine that has to take a failed update back:
+ * - `wanted`: it waits for the machine's report.
+ * - `draining`, `undoing`: a reboot task drains the machine, which may then undo and reboot.
+ * - `done`, `failed`: the machine has passed its check, or needs a repair.
+ */
+export const undoStages = ['wanted', 'draining', 'undoing', 'done', 'failed'] as const;
+
+export interface MachineUndo {
+  readonly machine: string;
+  readonly stage: (typeof undoStages)[number];
+  /** The reason for `failed`. */
+  readonly why?: string;
+}
+
 /** A machine's report on its packages, as a part of its presence. */
 export interface PackageReport {
   /** The `PackageUpdates.frozenAt` that this report answers. */
@@ -79,6 +111,8 @@ export interface PackageReport {
   readonly securitySince?: number;
   /** unattended-upgrades is set up to install packages too. */
   readonly isUnattended?: true;
+  /** Present with `PackageUpdates.rollback`, and while the machine has old files. */
+  readonly undo?: UndoReport;
 }
 
 /**
@@ -115,6 +149,10 @@ export interface Canary {
   readonly failure?: { readonly why: string; readonly at: number };
   /** After a failure, the group waits for a newer version of one of `packages`. */
   readonly isAbandoned?: true;
+  /** The machine has installed these packages on top of an update that had failed. */
+  readonly isRepair?: true;
+  /** The rollbacks after `failure`. With several slots, other machines may have failed too. */
+  readonly undos?: readonly MachineUndo[];
 }
 
 /**
@@ -127,6 +165,8 @@ export interface PackageUpdates {
   /** Absent if installing was turned off. The record then keeps the other settings. */
   readonly install?: InstallScope;
   readonly soakMs: number;
+  /** Machines keep their old files, and take a failed update back. */
+  readonly rollback?: true;
   /** The codename of a release of the system to which the machines may upgrade. */
   readonly release?: string;
   readonly skipped?: readonly SkippedVersion[];

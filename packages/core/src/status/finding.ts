@@ -42,7 +42,7 @@ export interface ProblemFinding {
   readonly why: string;
   /** Advice on how an operator can fix the problem. */
   readonly remedy?: string;
-  /** The commands to run if the machine is lost for good. Alerts name them. */
+  /** The commands to run if the machine is lost for good, or after a rollback. Alerts name them. */
   readonly recovery?: readonly string[];
   readonly units?: readonly string[];
   readonly machines?: readonly string[];

@@ -1,41 +1,86 @@
-import type { PackageReport, PackageUpdates } from '../model/package-updates.ts';
+import type { Canary, PackageReport, PackageUpdates } from '../model/package-updates.ts';
 import { defaultUpdateGroup } from '../model/update.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import { shortList } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { describePackages, machinesOfGroup, updatesCommand } from '../updates/package-rollout.ts';
+import { describeUndo, isRolledBack, unfinishedUndos } from '../updates/package-undo.ts';
 import { parseUpdateWindow } from '../updates/window.ts';
 import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 
 const dayMs = 86_400_000;
 
 export const findStoppedPackageRollouts: ProblemFinder = ({ snapshot }) =>
-  [...snapshot.packageUpdates.values()].flatMap(({ group, install, canary }) => {
+  [...snapshot.packageUpdates.values()].flatMap((updates) => {
+    const { group, canary } = updates;
     if (canary?.failure === undefined || canary.isAbandoned === true) return [];
-    const { machine, failure } = canary;
-    const state = snapshot.machines.get(machine)?.system?.packages?.state;
+    const { machine, failure, undos = [] } = canary;
+    const report = snapshot.machines.get(machine)?.system?.packages;
+    const rollsBack = isRolledBack(canary) || unfinishedUndos(updates).length > 0;
     return {
       subject: group,
       title: `The package update has stopped at ${machine}`,
-      why: `${failure.why}\nPackages: ${describePackages(canary)}`,
+      why: [failure.why, `Packages: ${describePackages(canary)}`, ...undos.map(describeUndo)].join(
+        '\n',
+      ),
       remedy: [
-        ...(state === 'installing'
+        ...(report?.state === 'installing' && report.undo?.state !== 'undoing'
           ? ['dpkg still runs there. To end it: systemctl stop muster-install']
           : []),
-        `Once the cause is fixed${install ? '' : ' and install= is set again'}, repair the machine and continue: ${updatesCommand('start', group)}`,
-        ...(state === 'booted'
-          ? [
-              `Read a unit's log there: musterctl logs --machine ${machine} UNIT`,
-              `If the packages are not at fault: ${updatesCommand('accept', group)}`,
-            ]
-          : []),
-        `To go on without a package, install its old version there, and run this before start: musterctl updates skip${group === defaultUpdateGroup ? '' : ` --group ${group}`} PACKAGE`,
-        `To wait for newer versions: ${updatesCommand('abandon', group)}`,
+        ...(rollsBack
+          ? remediesAfterRollback(updates)
+          : remediesForRepair(updates, machine, report)),
       ].join('\n'),
+      ...(rollsBack && { recovery: commandsForAlert(group, canary) }),
       machines: [machine],
       since: failure.at,
     };
   });
+
+function skipCommand(group: string): string {
+  return `musterctl updates skip${group === defaultUpdateGroup ? '' : ` --group ${group}`} PACKAGE`;
+}
+
+function remediesAfterRollback({ group, install }: PackageUpdates): string[] {
+  return [
+    `To leave a package out: ${skipCommand(group)}`,
+    `Then, or to try the same packages again: ${updatesCommand('start', group)}`,
+    install === undefined
+      ? `That needs install= again. To give the update up instead: ${updatesCommand('abandon', group)}`
+      : 'Without a command, updates continue when one of these packages has a later version.',
+  ];
+}
+
+function remediesForRepair(
+  { group, install }: PackageUpdates,
+  machine: string,
+  report: PackageReport | undefined,
+): string[] {
+  return [
+    `Once the cause is fixed${install ? '' : ' and install= is set again'}, repair the machine and continue: ${updatesCommand('start', group)}`,
+    ...(report?.state === 'booted'
+      ? [
+          `Read a unit's log there: musterctl logs --machine ${machine} UNIT`,
+          `If the packages are not at fault: ${updatesCommand('accept', group)}`,
+        ]
+      : []),
+    `To go on without a package, install its old version there, and run this before start: ${skipCommand(group)}`,
+    `To wait for newer versions: ${updatesCommand('abandon', group)}`,
+  ];
+}
+
+function commandsForAlert(group: string, canary: Canary): string[] {
+  // The names come from a machine, and must not become mentions or further lines in a chat.
+  const packages = describePackages(canary)
+    .replaceAll(/[^\w ,.:+~-]/g, '?')
+    .slice(0, 500);
+  return [
+    `# Packages: ${packages}`,
+    'musterctl status',
+    skipCommand(group),
+    updatesCommand('start', group),
+  ];
+}
 
 export const findOverdueUpdates: ProblemFinder = (evidence) =>
   findingsByGroup(evidence, (updates, reports) => {

@@ -12,6 +12,7 @@ import { shortList } from '../text/first-few.ts';
 import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { isSurgeName } from '../unit-file/surge-name.ts';
 import { templateOrName } from '../unit-file/unit-name.ts';
+import { undoOf } from './package-undo.ts';
 import { updateGroupOf } from './reboot-facts.ts';
 
 /** Returns the present machines of an update group whose musterd is in charge of the system. */
@@ -44,7 +45,7 @@ export function awaitedInstallation(
   return isPending && isReady && updates.needsFreeze !== true ? updates : undefined;
 }
 
-/** Whether dpkg runs on a present machine, or is about to. */
+/** Whether dpkg or an undo runs on a present machine, or is about to. */
 export function isInstallingPackages(snapshot: ClusterSnapshot, id: string): boolean {
   const machine = snapshot.machines.get(id);
   if (machine === undefined) return false;
@@ -52,7 +53,9 @@ export function isInstallingPackages(snapshot: ClusterSnapshot, id: string): boo
   return [...snapshot.packageUpdates.values()].some((updates) => {
     const isDraining = snapshot.maintenance.get(id)?.task?.state === 'draining';
     // A musterd that has just upgraded itself has not reported yet.
-    const state = packageReportOf(snapshot, updates, id)?.state;
+    const { state, undo } = packageReportOf(snapshot, updates, id) ?? {};
+    if (undoOf(updates, id)?.stage === 'undoing')
+      return isDraining && undo?.state !== 'undone' && undo?.state !== 'rebooted';
     return updates.begun.includes(id) && isDraining && state !== 'installed' && state !== 'booted';
   });
 }

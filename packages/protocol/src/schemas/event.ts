@@ -123,7 +123,7 @@ export type MaintenanceEventType =
   | Extract<EventType, `reboot-${string}`>;
 
 type GroupFacts = Required<
-  Omit<BodyOf<typeof updateGroupPatch>, 'install' | 'soakMs' | 'release'>
+  Omit<BodyOf<typeof updateGroupPatch>, 'install' | 'soakMs' | 'release' | 'rollback'>
 > & {
   readonly name: string;
 };

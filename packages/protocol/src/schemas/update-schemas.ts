@@ -1,5 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { installScopes, packageStates } from '@muster/core';
+import { installScopes, packageStates, undoStages, undoStates } from '@muster/core';
 import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import {
   enumOf,
@@ -70,6 +70,7 @@ const packageSettings = {
     description: 'Which updates of apt packages muster installs. null: none.',
   }),
   soakMs: uint({ description: 'How long the first machine serves with new packages, alone.' }),
+  rollback: optionalBoolean('Whether a machine takes a failed update back.'),
   release: Type.Optional(
     nullable(
       Type.String({
@@ -105,9 +106,9 @@ export const updateGroupResponse = namedObject('UpdateGroupWritten', {
   group: nullable(group, { description: 'null: its updates are off.' }),
 });
 
-export const packageAction = enumOf(['start', 'accept', 'abandon'], {
+export const packageAction = enumOf(['start', 'accept', 'abandon', 'undo'], {
   description:
-    '`start`: roll the updates out now, without the window. `accept`: let the others follow the canary. `abandon`: wait for newer versions.',
+    '`start`: roll the updates out now, without the window. `accept`: let the others follow the canary. `abandon`: wait for newer versions. `undo`: let the canary take the update back.',
 });
 
 export const packageActionRequest = namedRequest('PackageActionRequest', { action: packageAction });
@@ -183,6 +184,17 @@ const packageRollout = Type.Object({
         'The templates and services that do not run there, or that failed before.',
       ),
       failure: nullableString('Why the rollout has stopped.'),
+      undos: optionalList(
+        Type.Object({
+          machine,
+          stage: enumOf(undoStages, {
+            description:
+              '`wanted`: it is unreachable or busy. `done`: it serves with its old packages. `failed`: it needs a repair.',
+          }),
+          why: optionalString('The reason for `failed`.'),
+        }),
+        'The machines that have to take the update back.',
+      ),
     }),
   ),
 });
@@ -209,6 +221,20 @@ const machinePackages = optionalObject('Present if its group has `install`.', {
     'GRUB is left out, because grub-pc is not set up for a disk that exists.',
   ),
   error: nullableString('Why the download or the installation has failed.'),
+  undo: optionalObject('Present with `rollback`.', {
+    state: enumOf(undoStates, {
+      description:
+        '`kept`: it has its files from before this update. `rebooted`: it has put them back and rebooted.',
+    }),
+    refusal: optionalString(
+      'Why it cannot take this update back, or could not take the next one back.',
+    ),
+    cause: optionalString('Why it has given the update up.'),
+    bootsOnce: optionalBoolean(
+      'With `none`: the old kernel would return if a new one did not boot.',
+    ),
+    stickyUnits: stringList('The undo is refused once one of these has run a changed program.'),
+  }),
 });
 
 export const osUpdatesResponse = snapshotResponse('Updates', {

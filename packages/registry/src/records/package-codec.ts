@@ -1,5 +1,12 @@
-import { installScopes, packageStates } from '@muster/core';
-import type { Canary, PackageChange, PackageReport, PackageUpdates } from '@muster/core';
+import { installScopes, packageStates, undoStages, undoStates } from '@muster/core';
+import type {
+  Canary,
+  MachineUndo,
+  PackageChange,
+  PackageReport,
+  PackageUpdates,
+  UndoReport,
+} from '@muster/core';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 
@@ -24,6 +31,14 @@ export const readPackageReport = field.object<PackageReport>({
   failingSince: field.optional(field.count),
   securitySince: field.optional(field.count),
   isUnattended: field.trueOrAbsent,
+  undo: field.optional(
+    field.object<UndoReport>({
+      state: (f, name) => undoStates.find((word) => word === f.text(name)) ?? 'undoing',
+      refusal: field.optional(field.text),
+      cause: field.optional(field.text),
+      bootsOnce: field.trueOrAbsent,
+    }),
+  ),
 });
 
 const readCanary = field.object<Canary>({
@@ -44,6 +59,14 @@ const readCanary = field.object<Canary>({
   ),
   failure: field.optional(field.object({ why: field.text, at: field.count })),
   isAbandoned: field.trueOrAbsent,
+  isRepair: field.trueOrAbsent,
+  undos: field.optional(
+    field.objects<MachineUndo>({
+      machine: field.text,
+      stage: field.oneOf(undoStages),
+      why: field.optional(field.text),
+    }),
+  ),
 });
 
 export const { encode: encodePackageUpdates, parse: parsePackageUpdates } = namedCodec<
@@ -52,6 +75,7 @@ export const { encode: encodePackageUpdates, parse: parsePackageUpdates } = name
 >('group', {
   install: field.optional(field.oneOf(installScopes)),
   soakMs: field.count,
+  rollback: field.trueOrAbsent,
   release: field.optional(field.text),
   skipped: field.optional(field.objects({ source: field.text, version: field.text })),
   needsFreeze: field.trueOrAbsent,

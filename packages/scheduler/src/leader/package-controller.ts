@@ -3,6 +3,7 @@ import type { CommitResult, PackageUpdates } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import { nextPackageStep } from '../os-packages/next-step.ts';
 import type { PackageStep } from '../os-packages/next-step.ts';
+import type { RecordStep } from '../os-packages/undo-steps.ts';
 import type { ErrorCounter } from './error-counter.ts';
 import { waitUntilVisible } from './read-your-writes.ts';
 import { rebootTaskWrite } from './reboot-coordinator.ts';
@@ -75,7 +76,7 @@ export class PackageController {
             [...(view.snapshot().moves?.moves ?? []), ...step.moves],
             revision ?? 0,
           )
-        : await this.#writeRecord(step.next, step.drains);
+        : await this.#writeRecord(step);
     if (result !== 'committed') return;
     if (step.type === 'record' && step.drains !== undefined) {
       const why = step.next.canary?.failure?.why;
@@ -84,10 +85,14 @@ export class PackageController {
     await waitUntilVisible(this.#context, () => revisionOf() !== revision);
   }
 
-  #writeRecord(packages: PackageUpdates, id: string | undefined): Promise<CommitResult> {
+  #writeRecord({ next: packages, drains: id, reboots }: RecordStep): Promise<CommitResult> {
     const { view, leadership, clock } = this.#context;
-    if (id === undefined) return leadership.writePackageUpdates(packages);
     const snapshot = view.snapshot();
+    if (reboots !== undefined) {
+      const step = { next: reboots.task, packages };
+      return leadership.writeTask(rebootTaskWrite(snapshot, reboots.id, packages.group, step));
+    }
+    if (id === undefined) return leadership.writePackageUpdates(packages);
     const at = clock.now();
     const units = [...snapshot.assignments.values()].filter((each) => each.has(id)).length;
     const origin = { by: osUpdatesRequester, at };

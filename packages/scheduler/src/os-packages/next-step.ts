@@ -1,18 +1,21 @@
 import {
   canaryToRepair,
+  isRolledBack,
   knowsFeature,
   machinesOfGroup,
   machinesTooOldFor,
   packageReportOf,
   shortList,
   unexercisedServices,
+  unfinishedUndos,
   withMachineUpdated,
   withNewFreeze,
+  withUndo,
 } from '@muster/core';
 import type { Canary, ClusterSnapshot, PackageUpdates, RequestedMove } from '@muster/core';
 import type { ErrorComparison } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
-import { sourcePackagesOf } from '../reboots/package-rules.ts';
+import { packagesOfPlan } from '../reboots/package-rules.ts';
 import { withUsualCrashes } from '../reboots/usual-crashes.ts';
 import {
   crashesOn,
@@ -22,6 +25,8 @@ import {
   soakFailure,
   unusualCrashes,
 } from './soak.ts';
+import { nextUndoStep } from './undo-steps.ts';
+import type { RecordStep } from './undo-steps.ts';
 
 const freezeEveryMs = 6 * 3_600_000;
 /** A machine that needs longer for its download waits for the next freeze. */
@@ -44,8 +49,7 @@ export interface PackageContext {
 }
 
 export type PackageStep =
-  /** `drains` names a machine that has failed. Its reboot task is replaced by a drain. */
-  | { readonly type: 'record'; readonly next: PackageUpdates; readonly drains?: string }
+  | RecordStep
   | { readonly type: 'moves'; readonly moves: readonly RequestedMove[] }
   /** Nothing is due before `until`, in ms since the epoch, unless a record changes. */
   | { readonly type: 'wait'; readonly until?: number };
@@ -61,8 +65,10 @@ const write = (next: PackageUpdates): PackageStep => ({ type: 'record', next });
  */
 export function nextPackageStep(context: PackageContext, updates: PackageUpdates): PackageStep {
   const { needsFreeze, install, begun, canary, startedBy } = updates;
+  const undoStep = nextUndoStep(context, updates);
+  if (undoStep !== null) return undoStep;
   const isStopped = canary?.failure !== undefined && canary.isAbandoned !== true;
-  if (needsFreeze === true && install !== undefined && begun.length === 0 && !isStopped) {
+  if (needsFreeze === true && install !== undefined && !hasBusyMachine(updates) && !isStopped) {
     const next = withNewFreeze(context.snapshot, updates, context.at);
     return write({ ...next, ...(startedBy && { startedBy }) });
   }
@@ -76,10 +82,19 @@ export function nextPackageStep(context: PackageContext, updates: PackageUpdates
     : wait;
 }
 
+function hasBusyMachine(updates: PackageUpdates): boolean {
+  return updates.begun.length > 0 || unfinishedUndos(updates).length > 0;
+}
+
+function awaitsLaterVersion(canary: Canary): boolean {
+  return canary.isAbandoned === true || isRolledBack(canary);
+}
+
 function isFreezeDue({ snapshot, at }: PackageContext, updates: PackageUpdates): boolean {
-  const { group, install, frozenAt, begun, pending = [], canary, isInUse } = updates;
+  const { group, install, frozenAt, pending = [], canary, isInUse } = updates;
   if (install === undefined || Math.abs(at - frozenAt) < freezeEveryMs) return false;
-  if (begun.length > 0 || (canary !== undefined && canary.isAbandoned !== true)) return false;
+  if (hasBusyMachine(updates) || (canary !== undefined && !awaitsLaterVersion(canary)))
+    return false;
   if (!snapshot.updateGroups.has(group) || machinesTooOldFor(snapshot, 'packages').length > 0)
     return false;
   return !machinesOfGroup(snapshot, group).some(({ id }) => {
@@ -108,11 +123,11 @@ function endDownloads(context: PackageContext, stored: PackageUpdates): PackageS
   });
   if (canary === undefined) return write({ ...updates, pending });
   const report = reportOf(canary.machine);
-  if (canary.isAbandoned === true) {
+  if (awaitsLaterVersion(canary)) {
     const hasFix = report?.plan.some(({ name, to }) => (canary.packages[name] ?? to) !== to);
-    return hasFix === true
-      ? write({ ...updates, pending, canary: canaryToRepair(canary) })
-      : write({ ...updates, pending: [] });
+    if (hasFix !== true) return write({ ...updates, pending: [] });
+    const { canary: _canary, ...next } = { ...updates, pending };
+    return write(isRolledBack(canary) ? next : { ...next, canary: canaryToRepair(canary) });
   }
   if (pending.includes(canary.machine)) return write({ ...updates, pending });
   const why = `It could not download its updates: ${report?.error ?? 'it has not answered'}`;
@@ -125,18 +140,20 @@ function followMachine(context: PackageContext, updates: PackageUpdates, id: str
   const { task, cordon } = snapshot.maintenance.get(id) ?? {};
   const reboot = task?.type === 'reboot' ? task : undefined;
   const canary = updates.canary?.machine === id ? updates.canary : undefined;
-  const { state, error, reverted } = packageReportOf(snapshot, updates, id) ?? {};
+  const { state, error, reverted, undo } = packageReportOf(snapshot, updates, id) ?? {};
   const fail = (why: string): PackageStep => stop(context, updates, id, why);
+  if (undo?.cause !== undefined) return fail(undo.cause);
   if (state === 'failed') return fail(`The installation has failed: ${error}`);
   if (state === 'unavailable') return fail('Its downloaded packages are gone.');
   if (state === 'ready' && reboot?.state !== 'draining')
     return fail('It has rebooted or was uncordoned before it could install.');
   // For other machines, the reboot task reports a problem and keeps the slot, as without packages.
-  if (canary !== undefined && reboot?.problem !== undefined)
+  const isJudged = canary !== undefined || updates.rollback === true;
+  if (isJudged && reboot?.problem !== undefined)
     return fail(`Its update has failed: ${reboot.problem}`);
   if (!snapshot.machines.has(id)) {
-    if (canary === undefined) return reboot ? wait : write(withMachineUpdated(updates, id));
-    const isLost = reboot?.state !== 'rebooting' && context.isLongAbsent(id);
+    if (canary === undefined && reboot === undefined) return write(withMachineUpdated(updates, id));
+    const isLost = isJudged && reboot?.state !== 'rebooting' && context.isLongAbsent(id);
     return isLost ? fail('It has become unreachable.') : wait;
   }
   if (state !== 'booted') return wait;
@@ -217,7 +234,7 @@ function endSoak(
   return write(withMachineUpdated({ ...updates, canary: passed }, id));
 }
 
-/** Stops the rollout at a machine, which from now on has to go first. */
+/** Stops the rollout at a machine, which takes the update back or from now on has to go first. */
 function stop(
   { snapshot, at }: PackageContext,
   updates: PackageUpdates,
@@ -225,14 +242,19 @@ function stop(
   why: string,
 ): PackageStep {
   const plan = packageReportOf(snapshot, updates, id)?.plan ?? [];
-  const packages = Object.fromEntries(plan.map(({ name, to }) => [name, to]));
   const task = snapshot.maintenance.get(id)?.task;
   const excused = (task?.type === 'reboot' && task.failedBefore) || [];
-  const failed = { machine: id, packages, sources: sourcePackagesOf(plan), excused };
+  const failed = { machine: id, ...packagesOfPlan(plan), excused };
   const { soak: _soak, ...first }: Canary = updates.canary ?? failed;
   // With several slots, another machine may have failed first.
   const all = first.machine === id ? why : `${first.failure?.why ?? ''} ${id} too: ${why}`;
-  const canary = { ...first, failure: { why: all, at } };
+  const stopped = {
+    ...first,
+    excused: first.machine === id ? first.excused : [...first.excused, ...excused],
+    failure: { why: all, at },
+  };
+  const canary =
+    updates.rollback === true ? withUndo(stopped, { machine: id, stage: 'wanted' }) : stopped;
   const begun = updates.begun.filter((each) => each !== id);
   return { type: 'record', next: { ...updates, begun, canary }, drains: id };
 }

@@ -33,7 +33,7 @@ export interface RebootDecision {
   readonly next?: RebootTask | null;
   /** Replaces `Maintenance.futileReboots`. Undefined leaves that field unchanged. */
   readonly futileReboots?: readonly number[];
-  /** The group's record with the machine's permission to install. It is written with `next`. */
+  /** The group's record with the machine's permission to install or undo. It is written with `next`. */
   readonly packages?: PackageUpdates;
   /** The reason for the wait or for the step. */
   readonly why: string;

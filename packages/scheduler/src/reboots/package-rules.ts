@@ -1,13 +1,14 @@
 import {
   awaitedInstallation,
   groupBy,
+  isRolledBack,
   machinesTooOldFor,
   packageReportOf,
   templateOrName,
   unsoakedVersions,
   updateGroupOf,
 } from '@muster/core';
-import type { ClusterSnapshot, Machine, PackageChange, PackageUpdates } from '@muster/core';
+import type { Canary, ClusterSnapshot, Machine, PackageChange, PackageUpdates } from '@muster/core';
 import type { Model } from '../model/model.ts';
 import type { Reboot } from './context.ts';
 import { isFailing } from './health.ts';
@@ -31,7 +32,7 @@ export function hasBegun(snapshot: ClusterSnapshot, machine: Machine | undefined
 /** Returns why the group's package rollout keeps a machine from an automatic update, or null. */
 export function packageBlocker(snapshot: ClusterSnapshot, { id, task }: Reboot): string | null {
   const { canary, install } = snapshot.packageUpdates.get(task.group) ?? {};
-  const awaitsRepair = canary?.machine === id && install !== undefined;
+  const awaitsRepair = canary?.machine === id && install !== undefined && !isRolledBack(canary);
   if (canary?.failure !== undefined && (canary.isAbandoned !== true || awaitsRepair))
     return `the package update has stopped at ${canary.machine}`;
   if (awaitedInstallation(snapshot, id) === undefined) return null;
@@ -56,7 +57,8 @@ function countUnsoaked(snapshot: ClusterSnapshot, id: string): number {
 
 /**
  * Ranks machines as canaries, the best lowest. A cordoned one cannot soak, and one with
- * sticky units could not hand them over after a failure. More new versions mean fewer soaks.
+ * sticky units could not hand them over after a failure. Next counts whether it can take the update
+ * back. More new versions mean fewer soaks.
  */
 export function canaryRank({ snapshot, hosts }: Model, id: string): number {
   const unsoaked = countUnsoaked(snapshot, id);
@@ -64,7 +66,8 @@ export function canaryRank({ snapshot, hosts }: Model, id: string): number {
   const isCordoned = snapshot.maintenance.get(id)?.cordon !== undefined;
   const units = [...(hosts.get(id)?.placed.values() ?? [])];
   const hasData = units.some(({ requirements }) => requirements.isSticky);
-  return (isCordoned ? 2 : 0) + (hasData ? 1 : 0) + 1 / (1 + unsoaked);
+  const cannotUndo = snapshot.machines.get(id)?.system?.packages?.undo?.refusal !== undefined;
+  return (isCordoned ? 4 : 0) + (hasData ? 2 : 0) + (cannotUndo ? 1 : 0) + 1 / (1 + unsoaked);
 }
 
 /** Returns the record with the machine's permission to install. */
@@ -82,10 +85,18 @@ export function withPermission(
     ...new Set([...(task.failedBefore ?? []), ...failingServices(model)]),
   ];
   const sources = { ...updates.canary?.sources, ...sourcePackagesOf(report?.plan ?? []) };
-  return { ...next, canary: { machine: id, packages, sources, excused } };
+  const canary = { machine: id, packages, sources, excused };
+  return { ...next, canary: updates.canary === undefined ? canary : { ...canary, isRepair: true } };
 }
 
-export function sourcePackagesOf(plan: readonly PackageChange[]): Record<string, string> {
+export function packagesOfPlan(
+  plan: readonly PackageChange[],
+): Pick<Canary, 'packages' | 'sources'> {
+  const packages = Object.fromEntries(plan.map(({ name, to }) => [name, to]));
+  return { packages, sources: sourcePackagesOf(plan) };
+}
+
+function sourcePackagesOf(plan: readonly PackageChange[]): Record<string, string> {
   return Object.fromEntries(plan.flatMap(({ name, source }) => (source ? [[name, source]] : [])));
 }
 

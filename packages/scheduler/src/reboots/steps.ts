@@ -7,6 +7,8 @@ import {
   rebootLoopRemedy,
   machineRebootInfo,
   rebootWindowState,
+  undoOf,
+  withUndo,
 } from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
 import type { JobPauseStep } from '../moves/triggered-jobs.ts';
@@ -49,7 +51,7 @@ export function decideRebootStep(
   if (task.state === 'waiting') return begin(context, reboot, others);
   const isPermitted = task.state === 'rebooting';
   if (!isPermitted && isInstallingPackages(context.model.snapshot, id)) {
-    const why = 'it installs its packages';
+    const why = describePackageWork(context, reboot);
     if (!context.hasLasted(`${id} installing`, installLimitMs)) return { why };
     return withProblem(task, why, `dpkg has not ended within ${formatTimeSpan(installLimitMs)}`);
   }
@@ -66,6 +68,14 @@ export function decideRebootStep(
   if (!isLate || decision.next !== undefined) return decision;
   const problem = machine === undefined ? `not back ${limit}` : `not rebooted ${limit}`;
   return withProblem(task, decision.why, problem);
+}
+
+function describePackageWork({ model: { snapshot } }: RebootContext, { id, task }: Reboot): string {
+  const updates = snapshot.packageUpdates.get(task.group);
+  if (updates === undefined || undoOf(updates, id) === undefined) return 'it installs its packages';
+  const report = snapshot.machines.get(id)?.system?.packages;
+  const isStuck = report?.undo?.state === 'undoing' && report.error !== undefined;
+  return `it takes its update back${isStuck ? `, and retries after an error: ${report.error}` : ''}`;
 }
 
 function booted(context: RebootContext, task: RebootTask, machine: Machine): RebootDecision {
@@ -161,7 +171,16 @@ function prepare(
   }
   const next = { ...task, ...facts, state: 'rebooting' as const, since: at };
   const permitted = { next: window === null ? next : { ...next, window }, why: 'it may reboot' };
-  return permitInstallation(context, reboot) ?? permitted;
+  return permitUndo(context, reboot) ?? permitInstallation(context, reboot) ?? permitted;
+}
+
+/** Lets a drained machine take its update back, or returns null if it does not have to. */
+function permitUndo({ model, at }: RebootContext, { id, task }: Reboot): RebootDecision | null {
+  const updates = model.snapshot.packageUpdates.get(task.group);
+  if (updates?.canary === undefined || undoOf(updates, id)?.stage !== 'draining') return null;
+  const canary = withUndo(updates.canary, { machine: id, stage: 'undoing' });
+  const why = 'it may take its update back';
+  return { next: { ...task, since: at }, packages: { ...updates, canary }, why };
 }
 
 /**

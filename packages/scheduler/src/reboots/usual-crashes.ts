@@ -25,9 +25,14 @@ export function withUsualCrashes(
         seen.set(service, { service, afterMs, seenAt: at });
     }
   }
-  const kept = earlier.filter(
-    ({ service, seenAt }) => !seen.has(service) && at - seenAt < rememberMs,
-  );
+  const remembered = earlier.filter(({ seenAt }) => at - seenAt < rememberMs);
+  for (const usual of remembered) {
+    // A decline that a soak has tolerated must not become the measure for the next soak.
+    const { afterMs = Infinity } = seen.get(usual.service) ?? {};
+    if (afterMs < usual.afterMs && afterMs * tolerance >= usual.afterMs)
+      seen.set(usual.service, { ...usual, seenAt: at });
+  }
+  const kept = remembered.filter(({ service }) => !seen.has(service));
   const usualCrashes = [...seen.values(), ...kept].slice(0, maxServices);
   return usualCrashes.length === 0 ? updates : { ...updates, usualCrashes };
 }

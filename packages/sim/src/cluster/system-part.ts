@@ -1,8 +1,9 @@
 import type { Agent } from '@muster/agent';
+import { hasLease } from '@muster/core';
 import type { Clock, Log, Systemd } from '@muster/core';
 import type { Registry } from '@muster/registry';
-import { RebootController, OsStateReporter, PackageInstaller } from '@muster/updates';
-import type { PackageManager, PerBootOsState } from '@muster/updates';
+import { RebootController, OsStateReporter, PackageInstaller, Rollback } from '@muster/updates';
+import type { PackageManager, PerBootOsState, UpdateUndo } from '@muster/updates';
 
 interface SystemPartOptions {
   readonly machine: { readonly id: string; readonly bootId: string; readonly isServer: boolean };
@@ -12,7 +13,7 @@ interface SystemPartOptions {
   /** The file in /run. */
   readonly notes: { saved: PerBootOsState | null };
   readonly reboot: () => Promise<void>;
-  readonly apt?: PackageManager;
+  readonly apt?: PackageManager & { readonly undo: UpdateUndo };
   readonly failedUnits?: () => Promise<readonly string[]>;
   readonly clock: Clock;
   readonly log: Log;
@@ -42,6 +43,7 @@ export async function runSystemPart(
   if (apt !== undefined) {
     const parts = {
       manager: apt,
+      rollback: createRollback(options, apt.undo),
       records: registry.packageUpdates,
       maintenance,
       state,
@@ -72,4 +74,16 @@ export async function runSystemPart(
     clock,
     log,
   }).run(signal);
+}
+
+function createRollback({ machine, registry, clock, log }: SystemPartOptions, undo: UpdateUndo) {
+  return new Rollback({
+    machine: machine.id,
+    undo,
+    otherServers: () => Promise.resolve({ servers: [], quorum: 0 }),
+    stickyUnits: () => [],
+    hasLease: () => hasLease(registry.agent.lease(), clock.monotonic()),
+    clock,
+    log,
+  });
 }

@@ -4,6 +4,7 @@ import {
   writePackageSkips,
   writeUpdateGroup,
 } from '@muster/api';
+import { clusterProblemsOf } from '@muster/core';
 import type { PackageReport, PackageUpdates } from '@muster/core';
 import type { OsUpdatesBody, PackageAction, UpdateGroupPatch } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
@@ -11,6 +12,7 @@ import type { PackageManager, PerBootOsState } from '@muster/updates';
 import { runSystemPart } from '../cluster/system-part.ts';
 import { MemoryCluster } from './cluster.ts';
 import type { MemoryMachine } from './cluster.ts';
+import { FakeUndo } from './fake-undo.ts';
 
 const log = {
   debug: () => undefined,
@@ -28,6 +30,9 @@ const crashAfterMs = 25_000;
 export class FakeApt implements PackageManager {
   readonly installed = new Map([['app', '1']]);
   readonly held = new Set<string>();
+  readonly undo: FakeUndo;
+  /** While this is true, no new download ends. */
+  isDownloadSlow = false;
   readonly #cluster: PackageCluster;
   readonly #machine: MemoryMachine;
   /** The versions after the last freeze or installation. */
@@ -38,6 +43,13 @@ export class FakeApt implements PackageManager {
   constructor(cluster: PackageCluster, machine: MemoryMachine) {
     this.#cluster = cluster;
     this.#machine = machine;
+    this.undo = new FakeUndo({
+      clock: cluster.clock,
+      bootId: () => machine.bootId,
+      installed: this.installed,
+      isInstalling: () => this.isBusy,
+      onOrder: () => this.#checkDrained('undoes'),
+    });
   }
 
   has(defect: string): boolean {
@@ -55,7 +67,9 @@ export class FakeApt implements PackageManager {
   }
 
   losePower(): void {
-    if (this.#run !== null && this.isBusy) this.#run.isCut = true;
+    if (this.#run === null || !this.isBusy) return;
+    this.#run.isCut = true;
+    this.undo.restore('interrupted');
   }
 
   async report(frozenAt: number, watched: readonly string[]): Promise<PackageReport | null> {
@@ -86,6 +100,7 @@ export class FakeApt implements PackageManager {
     _scope: string,
     { skipped = [] }: Pick<PackageUpdates, 'skipped'>,
   ): Promise<void> {
+    if (this.isDownloadSlow) return;
     const plan = [...this.installed].flatMap(([name, from]) => {
       const to = this.#cluster.archive.get(name) ?? from;
       const isSkipped = skipped.some(({ source, version }) => source === name && version === to);
@@ -98,15 +113,21 @@ export class FakeApt implements PackageManager {
   }
 
   async install(): Promise<void> {
-    const { clock, machines, installers, violations } = this.#cluster;
+    const { clock, installers } = this.#cluster;
     const { id, bootId } = this.#machine;
     this.#run = { endsAt: clock.monotonic() + installMs, bootId };
     for (const { name, to } of this.#frozen?.plan ?? [])
       if (!this.held.has(name)) this.installed.set(name, to);
     this.#recorded = new Map(this.installed);
     installers.push(id);
+    await this.#checkDrained('installs');
+  }
+
+  async #checkDrained(verb: string): Promise<void> {
+    const { machines, violations } = this.#cluster;
     const movable = (await this.#machine.up()).filter((name) => name.startsWith('app@'));
-    if (machines.length > 1 && movable.length > 0) violations.push(`${id} installs undrained`);
+    if (machines.length > 1 && movable.length > 0)
+      violations.push(`${this.#machine.id} ${verb} undrained`);
   }
 
   async isInstalling(): Promise<boolean> {
@@ -203,6 +224,24 @@ export class PackageCluster extends MemoryCluster {
     });
   }
 
+  async problems(): Promise<string[]> {
+    const nothing = {
+      copies: [],
+      pending: [],
+      absent: [],
+      stuckRollouts: [],
+      stuckRollingUpdates: [],
+    };
+    const snapshot = await this.snapshot();
+    const found = clusterProblemsOf({
+      ...nothing,
+      snapshot,
+      now: this.clock.now(),
+      silentSince: null,
+    });
+    return found.map(({ code, why }) => `${code}: ${why}`);
+  }
+
   async rollout() {
     return (await this.updates()).packageRollouts?.[0];
   }
@@ -252,7 +291,7 @@ export class PackageCluster extends MemoryCluster {
     const { machine, apt } = host;
     if (apt.has('-offline')) this.store.outage(true, machine.id);
     if (host.wantsReboot && apt.isBusy) this.violations.push(`${machine.id} reboots during dpkg`);
-    if (host.wantsReboot) await this.cutPower(host);
+    if (host.wantsReboot || apt.undo.guard()) await this.cutPower(host);
     const now = this.clock.monotonic();
     const up = apt.has('-crashing')
       ? (await machine.up()).filter((name) => name.startsWith('app@'))

@@ -25,8 +25,11 @@ export interface PackageManager {
   report(frozenAt: number, watched: readonly string[]): Promise<PackageReport | null>;
   /** Starts to download the updates. */
   freeze(frozenAt: number, scope: InstallScope, choices: Choices): Promise<void>;
-  /** Starts to install the downloaded updates. */
-  install(frozenAt: number): Promise<void>;
+  /**
+   * Starts to install the downloaded updates.
+   * @param wrapper - a command that gets the installation's command as further arguments
+   */
+  install(frozenAt: number, wrapper?: readonly string[]): Promise<void>;
   isInstalling(): Promise<boolean>;
 }
 
@@ -57,11 +60,11 @@ export class Apt implements PackageManager {
   freeze(frozenAt: number, scope: InstallScope, choices: Choices): Promise<void> {
     const { release = '-', skipped = [] } = choices;
     const skips = skipped.map(({ source, version }) => `${source}=${version}`);
-    return this.#start('freeze', frozenAt, scope, [release, ...skips]);
+    return this.#start('freeze', frozenAt, scope, { more: [release, ...skips] });
   }
 
-  install(frozenAt: number): Promise<void> {
-    return this.#start('install', frozenAt, this.#options.bootId);
+  install(frozenAt: number, wrapper: readonly string[] = []): Promise<void> {
+    return this.#start('install', frozenAt, this.#options.bootId, { wrapper });
   }
 
   async isInstalling(): Promise<boolean> {
@@ -184,7 +187,7 @@ export class Apt implements PackageManager {
     verb: Verb,
     frozenAt: number,
     argument: string,
-    more: readonly string[] = [],
+    { wrapper = [], more = [] }: Partial<Record<'wrapper' | 'more', readonly string[]>>,
   ): Promise<void> {
     const { directory, logs } = this.#options;
     const script = join(logs, `${verb}.sh`);
@@ -192,7 +195,16 @@ export class Apt implements PackageManager {
     await mkdir(logs, { recursive: true, mode: 0o700 });
     await writeFile(script, `${freezeFunctions}\n${aptScript}`);
     const unit = [`--unit=muster-${verb}`, `--description=muster: ${verb} package updates`];
-    const command = ['/bin/sh', script, verb, String(frozenAt), argument, directory, logs];
+    const command = [
+      ...wrapper,
+      '/bin/sh',
+      script,
+      verb,
+      String(frozenAt),
+      argument,
+      directory,
+      logs,
+    ];
     await this.#run(['systemd-run', '--quiet', '--collect', ...unit, '--', ...command, ...more]);
   }
 

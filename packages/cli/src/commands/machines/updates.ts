@@ -38,7 +38,12 @@ const packageActions = {
   abandon: {
     description: 'give up a package update, and wait for newer versions',
     result:
-      'is abandoned. The canary keeps the packages. If it is drained, `musterctl uncordon` ends that',
+      'is abandoned. This takes no packages back from the canary. If it is drained, `musterctl uncordon` ends that',
+  },
+  undo: {
+    description: 'let the canary take its package update back, and stop the rollout',
+    result:
+      'is stopped. The canary is drained, takes it back and reboots, which `musterctl updates` shows',
   },
 } as const;
 
@@ -69,7 +74,7 @@ export function defineOsUpdatesVerb(updates: Command, context: CommandContext): 
     .usage('[options] [group] <key=value...>')
     .argument(
       '<key=value...>',
-      'install=, soak=, release=, slots=, zone=, window= or settle=; a group may come before them',
+      'install=, soak=, rollback=, release=, slots=, zone=, window= or settle=; a group may come before them',
     )
     .addOption(textFormatOption())
     .action((words: string[], options: OutputOptions) =>
@@ -86,7 +91,7 @@ export function defineOsUpdatesVerb(updates: Command, context: CommandContext): 
       change(context, options, { group, patch }),
     );
   }
-  for (const action of ['start', 'accept', 'abandon'] as const) {
+  for (const action of ['start', 'accept', 'abandon', 'undo'] as const) {
     groupCommand(action, packageActions[action].description).action(
       (group: string, options: OutputOptions) => act(context, options, { group, action }),
     );
@@ -212,6 +217,10 @@ function readSetting(pair: string): UpdateGroupPatch {
         ? { slots }
         : refuse(`it has to be a number from 1 to ${maxSlots}`);
     }
+    case 'rollback':
+      return /^(on|off)$/i.test(value)
+        ? { rollback: value.toLowerCase() === 'on' }
+        : refuse('it has to be on or off');
     case 'release':
       return { release: value === '' ? null : value };
     case 'zone':
@@ -236,7 +245,7 @@ function readSetting(pair: string): UpdateGroupPatch {
     }
     default:
       return refuse(
-        'the settings are install=, soak=, release=, slots=, zone=, window= and settle=; a value with blanks needs quotes',
+        'the settings are install=, soak=, rollback=, release=, slots=, zone=, window= and settle=; a value with blanks needs quotes',
       );
   }
 }

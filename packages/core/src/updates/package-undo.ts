@@ -1,0 +1,67 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type {
+  Canary,
+  MachineUndo,
+  PackageReport,
+  PackageUpdates,
+} from '../model/package-updates.ts';
+
+/** A machine without a network waits ten minutes before its undo, and then has to reboot. */
+const recoveryMs = 20 * 60_000;
+
+export function undoOf({ canary }: PackageUpdates, id: string): MachineUndo | undefined {
+  return canary?.undos?.find(({ machine }) => machine === id);
+}
+
+export function unfinishedUndos({ canary }: Pick<PackageUpdates, 'canary'>): MachineUndo[] {
+  return canary?.undos?.filter(({ stage }) => stage !== 'done' && stage !== 'failed') ?? [];
+}
+
+/** Adds or replaces the entry of one machine. */
+export function withUndo(canary: Canary, undo: MachineUndo): Canary {
+  const others = canary.undos?.filter(({ machine }) => machine !== undo.machine) ?? [];
+  return { ...canary, undos: [...others, undo] };
+}
+
+/** Whether each machine that has failed is healthy on its old packages, so that none needs a repair. */
+export function isRolledBack(canary: Canary | undefined): boolean {
+  const undos = canary?.undos ?? [];
+  const hasCanary = undos.some(({ machine }) => machine === canary?.machine);
+  return hasCanary && undos.every(({ stage }) => stage === 'done');
+}
+
+/** Returns why a machine with this report cannot take its update back, or null if it can. */
+export function undoRefusal(canary: Canary, id: string, { undo }: PackageReport): string | null {
+  if (canary.machine === id && canary.isRepair === true)
+    return 'its old files are those of an update that has failed too';
+  if (undo === undefined || undo.state === 'none')
+    return undo?.refusal ?? 'it has not kept its old files';
+  return undo.refusal ?? null;
+}
+
+export function describeUndo({ machine, stage, why }: MachineUndo): string {
+  const sentences = {
+    wanted: `${machine} has yet to take the update back. Without the cluster, it tries that by itself after ten minutes.`,
+    draining: `${machine} is being drained, and then takes the update back.`,
+    undoing: `${machine} is taking the update back, which ends with a reboot and a check.`,
+    done: `${machine} has taken the update back, and serves again with its old packages.`,
+    failed: `The rollback of ${machine} has stopped, because ${why}.`,
+  };
+  return sentences[stage];
+}
+
+/** Whether an undo is expected to end a machine's troubles, which then need no alerts of their own. */
+export function isRecoveringFromUpdate(
+  snapshot: ClusterSnapshot,
+  id: string,
+  now: number,
+): boolean {
+  return [...snapshot.packageUpdates.values()].some((updates) => {
+    const isRecent = (at = -Infinity): boolean => Math.abs(now - at) < recoveryMs;
+    if (unfinishedUndos(updates).some(({ machine }) => machine === id))
+      return isRecent(updates.canary?.failure?.at);
+    // The leader takes a minute to decide that a machine has become unreachable.
+    const isUpdating = updates.rollback === true && updates.begun.includes(id);
+    return isUpdating && isRecent(snapshot.maintenance.get(id)?.task?.since);
+  });
+}
