@@ -21,11 +21,13 @@ function onEach({ cluster, machines }: Stage, command: string): Promise<string[]
   return Promise.all(machines.map(({ machine }) => cluster.lab.sh(machine, command)));
 }
 
-/** Starts a rollout, shows `musterctl updates` at each step, and returns the stage in which it ends. */
+/** Starts a rollout, shows `musterctl updates` at each step, and returns how it ends. */
 async function rollOut(stage: Stage, soak: string): Promise<string> {
   const { cluster, machines } = stage;
   const window = `${(new Date().getUTCHours() + 12) % 24}:00/1h`;
-  await stage.type(`musterctl updates set install=all soak=${soak} settle=5s window=${window}`);
+  await stage.type(
+    `musterctl updates set install=all rollback=on soak=${soak} settle=5s window=${window}`,
+  );
   await stage.type('musterctl updates start');
   let shown = '';
   let turn = 0;
@@ -34,12 +36,14 @@ async function rollOut(stage: Stage, soak: string): Promise<string> {
     const { machine = 1 } = machines[turn++ % machines.length] ?? {};
     const body = await (await cluster.api(machine)).updates();
     const { stage: now = '', canary } = body.packageRollouts?.[0] ?? {};
-    const saw = `${now} ${canary?.soakEndsAt} ${body.machines.map(({ task }) => task === 'reboot').join()}`;
+    const undo = canary?.undos?.[0]?.stage;
+    const saw = `${now} ${undo} ${canary?.soakEndsAt} ${body.machines.map(({ task }) => task === 'reboot').join()}`;
     if (body.silentSince !== undefined) return { done: false, saw };
     if (saw !== shown)
       say(`$ musterctl updates\n${await cluster.lab.sh(machine, 'musterctl updates')}\n`);
     shown = saw;
-    return now === 'done' || now === 'stopped' ? { done: true, value: now } : { done: false, saw };
+    if (undo === 'done') return { done: true, value: 'rolled back' };
+    return now === 'done' || undo === 'failed' ? { done: true, value: now } : { done: false, saw };
   };
   return waitFor('the end of the rollout', probe, 30 * 60_000);
 }
@@ -64,7 +68,7 @@ export async function* goodUpdate(stage: Stage, customers: Customers): AsyncGene
 }
 
 export async function* badUpdate(stage: Stage, customers: Customers): AsyncGenerator<Row> {
-  say("\n# Bad update: a package makes the shop's web server crash after 25 s.");
+  say("\n# Bad update: a package makes the shop's web server crash after 25 s, and is taken back.");
   const repository = await repositoryOf(stage);
   const [good, bad] = [String(++versions), String(++versions)];
   await repository.publish('demo-library', good);
@@ -77,14 +81,14 @@ export async function* badUpdate(stage: Stage, customers: Customers): AsyncGener
   await repository.publish('demo-library', bad, { files });
   const ended = await rollOut(stage, '5min');
   await stage.type('musterctl status', 'any');
-  const reached = (await onEach(stage, 'cat /usr/share/demo-library/version')).filter(
-    (each) => each === bad,
+  const restored = (await onEach(stage, 'cat /usr/share/demo-library/version')).filter(
+    (each) => each === good,
   );
-  say(`The package has reached ${reached.length} of ${stage.machines.length} machines.`);
-  const hasFailed = ended !== 'stopped' || reached.length !== 1;
+  say(`${restored.length} of ${stage.machines.length} machines have the old package.`);
+  const hasFailed = ended !== 'rolled back' || restored.length < stage.machines.length;
   yield { ...(await end(customers, 'bad update')), mayFail: true, hasFailed };
 
-  say('\n# Repair: the fixed package goes to that machine first.');
+  say('\n# Repair: the fixed package reaches all machines.');
   await repository.publish('demo-library', String(++versions));
   if ((await rollOut(stage, '40s')) !== 'done') throw new Error('the repair has stopped');
   yield end(customers, 'repair');
