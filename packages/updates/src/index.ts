@@ -7,3 +7,4 @@ export { Rollback } from './rollback.ts';
 export { PackageInstaller } from './package-installer.ts';
 export type { PackageManager } from './apt/apt.ts';
 export { Apt } from './apt/apt.ts';
+export type { UndoRefusal, UndoStatus, UpdateUndo } from './undo/update-undo.ts';

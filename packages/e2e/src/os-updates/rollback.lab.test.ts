@@ -114,7 +114,7 @@ async function shortenGuards(): Promise<void> {
   const files = writing({
     [`${directory}/test.conf`]: '[Service]\nEnvironment=MUSTER_GUARD_SECONDS=50',
   });
-  await expectOnAll(`mkdir -p ${directory}\n${files}`, '');
+  await expectOnAll(files, '');
 }
 
 /** Waits for the end of the rollback, and returns the number of its machine. */
@@ -173,7 +173,7 @@ describe('a single server', () => {
   test('[nightly] refuses that once a sticky unit has run its new program', async () => {
     const file = '[Service]\nExecStart=/usr/bin/app\n[X-Fleet]\nSticky=yes\n';
     await cluster.launch([{ name: 'db.service', file }]);
-    await untilText(() => musterctl('updates -o json'), 'db.service');
+    await untilText(() => musterctl('updates -o json'), /db\.service/);
     await rollOut({ '/usr/bin/app': '#!/bin/sh\nsleep infinity' });
     await until('the soak', ({ stage }) => stage === 'soaking');
     await untilText(() => musterctl('updates'), /Rollback on \S+: not possible.*db\.service/);
@@ -204,7 +204,7 @@ describe('[nightly] three servers', () => {
       const alerts = async (): Promise<string> => webhook.lines.slice(earlier).join('\n');
       await rollOut(files);
       const canary = await expectRolledBack(why);
-      await untilText(alerts, `# Packages: app ${version}, other ${version}`);
+      await untilText(alerts, RegExp(`# Packages: app ${version}, other ${version}`));
       // A leader that reboots before it has noted the delivery sends the same alert again.
       expect([...new Set((await alerts()).match(/^Began.*/gm))]).toEqual([
         `Began: The package update has stopped at ${cluster.at(canary).name}`,
