@@ -1,6 +1,5 @@
 // lab: 80 s
 // needs: root:bare-trixie deb
-import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster } from '@muster/lab/cluster';
 import { AptRepository } from '@muster/lab/fixtures/apt-repository';
 import { writing } from '@muster/lab/fixtures/fake-os';
@@ -64,7 +63,6 @@ function expectVersions(other: number): Promise<void> {
 function until(what: string, isDone: (rollout: Rollout) => boolean): Promise<Rollout> {
   let turn = 0;
   const probe = async () => {
-    await pause(500);
     const body = await (await cluster.api((turn++ % all.length) + 1)).updates();
     const [rollout] = body.packageRollouts ?? [];
     return rollout !== undefined && body.silentSince === undefined && isDone(rollout)
