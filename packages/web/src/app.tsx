@@ -6,6 +6,7 @@ import { PageContext } from './parts/hooks.ts';
 import { ShortcutsDialog } from './parts/keys.tsx';
 import { Age, Text } from './parts/text.tsx';
 import { parseUrlHash } from './parts/url-hash.ts';
+import { ClusterView } from './views/cluster.tsx';
 import { EventsView } from './views/events.tsx';
 import { MachineView } from './views/machine.tsx';
 import { OverviewView } from './views/now.tsx';
@@ -72,6 +73,8 @@ function viewOf(view: string, name: string, verdict: string) {
       return <EventsView />;
     case 'routes':
       return <RoutesView />;
+    case 'cluster':
+      return <ClusterView />;
     case 'unit':
       return <UnitView name={name} />;
     case 'project':

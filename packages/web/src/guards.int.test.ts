@@ -110,7 +110,7 @@ test('every route of the API that is not in the list is refused', async () => {
     }
   }
   const reads =
-    'version cluster causes machines machines/{id}/drain machines/{id}/use use traffic units units/{name} units/{name}/explanation units/{name}/journal states failed-changes projects projects/{project} projects/{project}/revisions routes updates events';
+    'version cluster causes machines machines/{id}/drain machines/{id}/use use traffic units units/{name} units/{name}/explanation units/{name}/journal states failed-changes projects projects/{project} projects/{project}/revisions routes updates events machines/{id}/use-history machines/{id}/details projects/{project}/use-history projects/{project}/variables backup-storage credentials data-backups firewall notify';
   expect(passed.sort()).toEqual(
     [...reads.split(' ').map((read) => `GET /v1/${read} 200`), 'POST /v1/units 200'].sort(),
   );
@@ -175,6 +175,22 @@ test('an undo names a revision and its plan, and can bring nothing else', async 
     number: 3,
     restores: 1,
   });
+});
+
+test('a variable and a backup need the right to write, and an existing target', async () => {
+  const [post, variable] = [
+    'POST /variable?project=shop',
+    { name: 'KEY', value: 'x'.repeat(9000) },
+  ];
+  const { revision } = cluster.api.cluster.store;
+  const { call } = await open(['--read-only']);
+  for (const line of [post, 'POST /backup'])
+    expect((await call(line, variable)).text).toContain('the page may not make this call');
+  expect(await site.status('POST /backup', { unit: name })).toBe(403);
+  expect(await site.status(post, { ...variable, value: null })).toBe(403);
+  expect(await site.status('POST /variable?project=nothing', variable)).toBe(404);
+  expect(cluster.api.cluster.store.revision).toBe(revision);
+  expect(await site.status(post, variable)).toBe(200);
 });
 
 test('--read-only refuses writes, and Ctrl-C ends it', async () => {

@@ -18,6 +18,7 @@ const views = [
   `#/unit/${unit}`,
   `#/machine/${idOf(1)}`,
   '#/events',
+  '#/cluster',
   '#/',
 ];
 let browser: Browser;
@@ -121,7 +122,7 @@ test('routes have a view once there are some, which follows copies and certifica
   await show(3, 3);
   await go(page, '#/routes');
   await sees(page, 'main', 'No unit has a route.');
-  expect(await page.locator('nav a').count()).toBe(3);
+  expect(await page.locator('nav a').count()).toBe(4);
   expect(asked.join()).not.toContain('v1/routes');
   await go(page, '#/');
   const routed = new RoutedCluster(cluster);
@@ -167,7 +168,9 @@ test('a project whose instances are up is not green beside its problem', async (
 
 test('a project plots its last hour of traffic, with its deploys', async () => {
   await show(3, 3);
-  new RoutedCluster(cluster).serveShop();
+  const routed = new RoutedCluster(cluster);
+  routed.serveShop();
+  routed.setHost({ project: 'store' });
   await cluster.rollOut('store', 'db.service');
   const minutes = Array.from({ length: 60 }, (_, age) => {
     const requests = 600 + 10 * age;
@@ -182,6 +185,97 @@ test('a project plots its last hour of traffic, with its deploys', async () => {
   );
   await sees(page, '.traffic .rate b', '1');
   expect(await page.locator('.traffic .errors span[style*="100%"]').count()).toBe(3);
+  const file = '[Service]\nExecStart=/bin/true\nEnvironmentFile=-/run/credstore/store-env\n';
+  for (const name of ['a.service', 'b.service']) {
+    const units = [{ name, file, desiredState: 'launched' }];
+    await cluster.api.request('POST', '/v1/projects/store/revisions', { body: { units } });
+  }
+  await sees(page, '.traffic .rate b:not(:empty)', /^3$/);
+  expect(await page.locator('.traffic .rate b').count()).toBe(3);
+  await cluster.api.request('PUT', '/v1/units/db.service', { body: { file, replace: true } });
+  for (const [name, value] of [
+    ['other', 'QT0x'],
+    ['store-env', 'QT0x'],
+    ['store-env', 'QT0y'],
+  ])
+    await cluster.api.request('PUT', `/v1/credentials/${name}`, { body: { value } });
+  await page.locator('.rate [title*="store-env"]').nth(1).waitFor();
+  expect(await page.locator('.rate .secret').count()).toBe(2);
+  expect(await page.getAttribute('.sites a', 'href')).toBe(`https://${shop}/`);
+  await page.setViewportSize({ width: 360, height: 740 });
+  await expectNoSidewaysScroll();
+});
+
+test('a project and a machine plot their day, and no line crosses a gap', async () => {
+  await show(3, 3);
+  await cluster.rollOut('store', 'db.service');
+  await go(page, '#/project/store');
+  await sees(page, '.history', /CPU, up to 600%.*Memory, up to 24 GiB.*may be too low/);
+  await go(page, `#/machine/${idOf(1)}`);
+  await sees(page, '.history', /200% of 1,600%.*8 GiB of 48 GiB.*Disk \/, up to 60 GiB of 80 GiB/);
+  const chart = page.locator('.chart').first();
+  const spans = await chart
+    .locator('.line')
+    .evaluateAll((lines: SVGPathElement[]) =>
+      lines.map((line) => `${line.getBBox().x}+${line.getBBox().width}`),
+    );
+  expect(spans).toEqual(['0+96', '120+168']);
+  const width = await chart.evaluate(({ clientWidth }) => clientWidth);
+  await chart.hover({ position: { x: (width * 108) / 288, y: 9 } });
+  await sees(page, '.history', /CPU at \d\d:\d\d: not measured/);
+});
+
+test('a variable is set, and only its name comes back', async () => {
+  await show(1, 0);
+  await cluster.rollOut('store', 'db.service');
+  const bodies: Promise<string>[] = [];
+  page.on('response', (response) => {
+    if (/variable|credentials/.test(response.url())) bodies.push(response.text());
+  });
+  await go(page, '#/project/store');
+  await page.getByLabel('Name').fill('1st');
+  // The digits are also keyboard shortcuts.
+  await page.getByLabel('Value').pressSequentially('swordfish12\n');
+  await press('Set and restart');
+  await sees(page, '.variables .problem', 'has no valid name');
+  await page.getByLabel('Name').fill('TOKEN');
+  await press('Set and restart');
+  await sees(page, '.variables', /TOKEN .*TOKEN is stored/);
+  const stored = await cluster.api.cluster.units.credentials.read('store-env');
+  expect(stored?.value.toString()).toContain('TOKEN=swordfish12\n');
+  expect(await page.getByLabel('Value').inputValue()).toBe('');
+  page.removeAllListeners('response');
+  expect([page.url(), await page.content(), ...(await Promise.all(bodies))].join()).not.toContain(
+    'swordfish',
+  );
+  allowFailedRequests();
+});
+
+test('the cluster shows its precautions, certificates and idle updates', async () => {
+  await show(3, 3);
+  const routed = new RoutedCluster(cluster);
+  routed.serveShop();
+  await page.keyboard.press('5');
+  await sees(page, '.precautions', /no storage is set.*Alerts off.*Firewall off/);
+  await sees(page, '.systems', /ams-01 .*12.8.*not known.*automatic updates are off/);
+  await sees(page, '.certificates', `${shop} acme, 89 days left`);
+  expect(await page.locator('.precautions .up, .systems .up').count()).toBe(0);
+
+  const system = { rebootNeed: 'no', hasApt: true, version: '13', kernel: '6.12.9' } as const;
+  for (const machine of [0, 1, 2]) cluster.setMachine(machine, { system });
+  await routed.snapshot();
+  const settings = { install: 'all', window: 'Sat 02:00/4h UTC' };
+  await cluster.api.request('PATCH', '/v1/updates/default', { body: settings });
+  const firewall = { isOn: true, allow: [], origin: { by: 'kim' } };
+  await cluster.api.cluster.units.policy.writeFirewall(firewall, 0);
+  const plan = [{ name: 'libssl3', from: '3.0.1', to: '3.0.2', isSecurity: true } as const];
+  const packages = { frozenAt: Date.now(), state: 'ready', plan, keptBack: ['podman'] } as const;
+  cluster.setMachine(1, { system: { ...system, packages }, hasFirewall: true });
+  await routed.snapshot();
+  expect((await page.reload())?.headers()['content-encoding']).toBe('br');
+  await page.getByText('1 pending package, 1 for security').click();
+  await sees(page, '.systems', /libssl3 3.0.1 → 3.0.2 left out: podman .*window: \w+ until Sat/);
+  await sees(page, '.precautions', /Firewall not in effect on .*fra-01/);
   await page.setViewportSize({ width: 360, height: 740 });
   await expectNoSidewaysScroll();
 });
@@ -371,7 +465,7 @@ test.each([
 });
 
 test.each([
-  ['an admin', ['Changes', 'Roll back …'], 1],
+  ['an admin', ['Set and restart', 'Changes', 'Roll back …'], 1],
   ['a reader', [], 0],
 ])('a project at 360 px, with what %s may do [nightly]', async (role, buttons, logs) => {
   cluster = await MadeUpCluster.open(3, 0);

@@ -7,6 +7,7 @@ import type {
   Machine,
   MaintenanceTask,
   StateReport,
+  UsageHistorySource,
 } from '@muster/core';
 import type { LocalTraffic, RouteTraffic } from '@muster/core/routes';
 import { ApiFixture, here } from './fixture.ts';
@@ -61,7 +62,7 @@ export class MadeUpCluster {
       copies: async () => [],
       totals: () => new Map(),
     });
-    const parts = { inspector, meter, traffic };
+    const parts = { inspector, meter, traffic, usageHistory };
     const api = await ApiFixture.open(parts);
     const cluster: MadeUpCluster = new MadeUpCluster(api, inspector, await api.serveTcp(parts));
     // The store in memory is slow to list many keys, so the view gets them through its watch.
@@ -247,6 +248,18 @@ const meter = {
     const unmeasured = { memoryMaxBytes: null, readBytes: null, writtenBytes: null };
     const idle = countersOf('api@1.service', { ...unmeasured, oomKills: 2 });
     return { at, units: [idle, countersOf('api@2.service', { cpuSeconds: (0.41 * at) / 1000 })] };
+  },
+};
+
+/** Each machine has had the same day, with two hours in which it took no samples. */
+const usageHistory: UsageHistorySource = {
+  read: (_, project) => {
+    const isComplete = Array.from({ length: 288 }, (__, index) => index < 96 || index >= 120);
+    const wave = (peak: number, period: number) =>
+      isComplete.map((has, index) => (has ? peak * (0.7 + 0.3 * Math.cos(index / period)) : null));
+    const disk = { path: '/', sizeBytes: 80 * 2 ** 30, usedBytes: wave(60 * 2 ** 30, 200) };
+    const disks = project === undefined ? [disk] : [];
+    return { isComplete, cpus: wave(2, 9), memoryBytes: wave(8 * 2 ** 30, 40), disks };
   },
 };
 

@@ -3,7 +3,7 @@ import { httpError } from './guards.ts';
 
 /*
  * The allowlist of API calls that the web page may make. A new route is denied until it is listed
- * here, so that even a compromised page cannot bring a program into the cluster.
+ * here, so that even a compromised page cannot bring a unit file into the cluster.
  */
 
 interface AllowedRead {
@@ -22,7 +22,10 @@ const reads: readonly AllowedRead[] = [
   { path: /^\/v1\/(?:failed-changes|projects\/[a-z0-9-]{1,63}(?:\/revisions)?)$/ },
   { path: /^\/v1\/events$/, isStream: true },
   { path: /^\/v1\/machines\/[0-9a-f]{32}\/drain$/ },
-  { path: /^\/v1\/machines\/[0-9a-f]{32}\/use$/, isStream: true },
+  { path: /^\/v1\/machines\/[0-9a-f]{32}\/(?:use|use-history|details)$/, isStream: true },
+  { path: /^\/v1\/projects\/[a-z0-9-]{1,63}\/use-history$/, isStream: true },
+  { path: /^\/v1\/projects\/[a-z0-9-]{1,63}\/variables$/, isSensitive: true },
+  { path: /^\/v1\/(?:backup-storage|credentials|data-backups|firewall|notify)$/ },
   { path: /^\/v1\/(?:use|traffic)$/, isStream: true },
   { path: new RegExp(`^/v1/units/${unit}$`), isSensitive: true },
   { path: new RegExp(`^/v1/units/${unit}/explanation$`) },

@@ -9,6 +9,7 @@ import { httpError, securityHeaders } from './guards.ts';
 import type { RequestGuard } from './guards.ts';
 import type { LoginLinks } from './links.ts';
 import type { WebAsset } from './page-files.ts';
+import { setVariable, startBackup } from './project-actions.ts';
 import { followProjectJournal, readAboutProject, undoProject } from './project-calls.ts';
 
 interface Site {
@@ -27,7 +28,7 @@ interface Site {
   };
 }
 
-const maxBodyBytes = 4096;
+const maxBytes = { usual: 4096, variable: 256 * 1024 };
 
 /** Handles one HTTP request from a browser. It never throws. */
 export async function handleWebRequest(
@@ -65,6 +66,10 @@ async function route(site: Site, req: IncomingMessage, res: ServerResponse): Pro
   const query = new URLSearchParams(search);
   if (call === 'POST /undo' && rights.canWrite)
     return sendJson(res, await undoProject(client, query, await readJson(req)));
+  if (call === 'POST /backup' && rights.canWrite)
+    return sendJson(res, await startBackup(client, await readJson(req)));
+  if (call === 'POST /variable' && rights.canWrite)
+    return sendJson(res, await setVariable(client, query, await readJson(req, maxBytes.variable)));
   const own = req.method === 'GET' && rights.canInspect && readAboutProject(client, path, query);
   if (own) return sendJson(res, await own);
   const gone = new AbortController();
@@ -126,7 +131,7 @@ async function sendText(res: ServerResponse, pieces: AsyncGenerator<string>): Pr
   await pipeline(pieces, res);
 }
 
-async function readJson(req: IncomingMessage): Promise<unknown> {
+async function readJson(req: IncomingMessage, maxBodyBytes = maxBytes.usual): Promise<unknown> {
   const { 'content-type': type = '', 'content-length': length = Infinity } = req.headers;
   // Requiring JSON prevents CSRF, because a cross-site form cannot send this content type.
   if (!/^application\/json\s*(?:;|$)/i.test(type))
@@ -141,10 +146,11 @@ async function readJson(req: IncomingMessage): Promise<unknown> {
 }
 
 function sendFile({ headers }: IncomingMessage, res: ServerResponse, file: WebAsset): void {
-  const takesGzip = /\bgzip\s*(?:,|$)/.test(headers['accept-encoding'] ?? '');
+  const accepted = (headers['accept-encoding'] ?? '').split(',').map((each) => each.trim());
   res.setHeader('Content-Type', `${file.type}; charset=utf-8`);
-  if (takesGzip) res.setHeader('Content-Encoding', 'gzip');
-  res.end(takesGzip ? file.gzipped : file.text);
+  if (accepted.includes('br')) res.setHeader('Content-Encoding', 'br').end(file.brotli);
+  else if (accepted.includes('gzip')) res.setHeader('Content-Encoding', 'gzip').end(file.gzipped);
+  else res.end(file.text);
 }
 
 function sendJson(res: ServerResponse, body: object, status = 200): void {

@@ -87,7 +87,7 @@ async function hostNamer(client: ApiClient): Promise<(id: string) => string> {
   return (id) => names.get(id) ?? id.slice(0, 8);
 }
 
-function projectIn(query: URLSearchParams): string {
+export function projectIn(query: URLSearchParams): string {
   const project = query.get('project') ?? '';
   if (projectNamePattern.test(project)) return project;
   throw httpError(400, 'the parameter project must be the name of a project');

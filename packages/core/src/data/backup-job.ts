@@ -3,6 +3,7 @@ import { isPlainDataPath } from '../options/disk-max.ts';
 import { InvalidInputError } from '../runtime/errors.ts';
 import { lastOption, optionValues } from '../unit-file/parser.ts';
 import { parseUnitName } from '../unit-file/unit-name.ts';
+import { backupUnitsOf } from './backup-names.ts';
 import {
   currentFactsOf,
   currentFileOf,
@@ -20,10 +21,7 @@ export const dataScriptDirectory = '/run/muster-data';
 /** The name of the unit in which `musterctl data restore` runs its steps begins so. */
 export const dataRestoreHelperPrefix = 'data-restore-';
 
-export function backupUnitsOf(unit: string): { readonly job: string; readonly timer: string } {
-  const stem = `${parseUnitName(unit).stem.replace('@', '-')}-backup`;
-  return { job: `${stem}.service`, timer: `${stem}.timer` };
-}
+export { backupUnitsOf };
 
 export function backupSecretOf(project: string): string {
   return `${project}-backup.env`;

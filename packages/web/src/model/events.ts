@@ -11,6 +11,8 @@ export interface EventEntry extends Pick<
   readonly kind: 'wrong' | 'people' | 'decided' | 'routine';
   /** The description without unit and machine. Events with the same one can share a line. */
   readonly what: string;
+  /** The name of the secret that the event has set. */
+  readonly secret?: string;
   /** The event's time, or else its arrival time or the time of the next event. */
   at: number | null;
 }
@@ -32,7 +34,8 @@ const routineTypes = ['unit-reassigned', 'unit-withdrawn', 'unit-healthy'];
 export function toEventEntry(event: EventBody, arrival: number | null): EventEntry {
   const { id, revision, time, unit, machine } = event;
   const described = { text: textOf(event), kind: kindOf(event), what: whatOf(event) };
-  return { id, revision, time, unit, machine, ...described, at: time ?? arrival };
+  const secret = event.type === 'credential-set' && { secret: event.details.name };
+  return { id, revision, time, unit, machine, ...described, ...secret, at: time ?? arrival };
 }
 
 /** Rewrites machine events without the host name, because the page shows ids as host names. */

@@ -56,6 +56,8 @@ export function formatDuration(ms: number): string {
     : `${Math.floor(seconds / 86_400)} days`;
 }
 
+export const formatAgo = (time: number): string => `${formatDuration(Date.now() - time)} ago`;
+
 /** Returns `HH:MM:SS` in the local time zone. */
 export function formatTimeOfDay(time: number): string {
   return new Date(time).toTimeString().slice(0, 8);

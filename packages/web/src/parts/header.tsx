@@ -8,6 +8,7 @@ const tabs = [
   ['units', 'Units'],
   ['events', 'Events'],
   ['routes', 'Routes'],
+  ['cluster', 'Cluster'],
 ] as const;
 
 const marks = { live: 'up', polling: 'changing', offline: 'failed' } as const;

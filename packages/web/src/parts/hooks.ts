@@ -1,6 +1,6 @@
 import { createContext } from 'preact';
 import { useContext, useEffect, useState } from 'preact/hooks';
-import type { RoutesBody } from '@muster/protocol';
+import type { MachineDetailsBody, RoutesBody } from '@muster/protocol';
 import type { EventLog } from '../live/event-log.ts';
 import { messageOf, requestJson } from '../live/requests.ts';
 import type { UserPermissions } from '../live/requests.ts';
@@ -48,6 +48,30 @@ export function usePolling<T>(
 /** Like `usePolling`, for a GET request. */
 export function usePolledJson<T>(path: string, key: string, everyMs: number) {
   return usePolling(() => requestJson<T>(path), key, everyMs);
+}
+
+/** Asks a machine for the facts that are not in etcd, and again when `key` changes. */
+export function useMachineDetails(id: string | undefined, key: string) {
+  const read = async () =>
+    id ? requestJson<MachineDetailsBody>(`v1/machines/${id}/details`) : null;
+  const { value, problem } = usePolling(read, `${id} ${key}`, 60_000);
+  const why = value?.missing[0]?.why;
+  return { details: value?.details, problem: problem ?? (why && `${id} ${why}`) };
+}
+
+/** Tracks a request that the user has made. Its function returns the note for its success. */
+export function useAction() {
+  const [state, setState] = useState<{ isBusy: boolean; note?: string; problem?: string }>({
+    isBusy: false,
+  });
+  const run = (send: () => Promise<string>): void => {
+    setState({ isBusy: true });
+    send().then(
+      (note) => setState({ isBusy: false, note }),
+      (error: unknown) => setState({ isBusy: false, problem: messageOf(error) }),
+    );
+  };
+  return { ...state, run };
 }
 
 const noRoutes: RoutesBody['routes'] = [];

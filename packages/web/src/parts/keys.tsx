@@ -4,6 +4,7 @@ const help = [
   ['/', 'find a unit or machine'],
   ['1 2 3', 'Now, Units, Events'],
   ['4', 'Routes'],
+  ['5', 'Cluster'],
   ['j k', 'next and previous row'],
   ['Enter', 'open it'],
   ['Tab', 'next link or button'],
@@ -40,6 +41,7 @@ const actions: Readonly<Record<string, () => void>> = {
   '2': () => location.assign('#/units'),
   '3': () => location.assign('#/events'),
   '4': () => document.querySelector<HTMLElement>('nav [href="#/routes"]')?.click(),
+  '5': () => location.assign('#/cluster'),
   j: () => moveBy(1),
   k: () => moveBy(-1),
   '?': showShortcutsDialog,
@@ -48,7 +50,7 @@ const actions: Readonly<Record<string, () => void>> = {
 export function handleShortcutKey(event: KeyboardEvent): void {
   const { key, target, ctrlKey, metaKey, altKey } = event;
   if (ctrlKey || metaKey || altKey || event.isComposing) return;
-  const isField = target instanceof HTMLInputElement || target instanceof HTMLSelectElement;
+  const isField = target instanceof HTMLElement && target.matches('input, select, textarea');
   const action = isField ? fieldAction(target, key) : actions[key];
   if (action === undefined) return;
   event.preventDefault();

@@ -12,10 +12,11 @@ import { usePage, usePolledJson } from '../parts/hooks.ts';
 import { OutdatedUnits } from '../parts/outdated-units.tsx';
 import { InProgressCard } from '../parts/step-card.tsx';
 import { ErrorMessage, Text } from '../parts/text.tsx';
+import { UsagePlots } from '../parts/usage-plots.tsx';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
 
 export function MachineView({ id }: { id: string }) {
-  const { cluster, log } = usePage();
+  const { cluster, log, rights } = usePage();
   const events = useMemo(() => log.entries.filter((entry) => entry.machine === id), [log.entries]);
   const machine = cluster.machines.get(id);
   if (machine === undefined) return <h1>There is no such machine.</h1>;
@@ -49,6 +50,7 @@ export function MachineView({ id }: { id: string }) {
       </p>
       <Maintenance machine={machine} />
       <OutdatedUnits machine={id} />
+      {body && !rights.project && <UsagePlots of={`v1/machines/${id}`} capacity={body.capacity} />}
       <div class="columns">
         <div>
           {body && <Resources body={body} />}

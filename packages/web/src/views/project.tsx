@@ -3,16 +3,20 @@ import { projectHealth, revisionSource } from '../model/project.ts';
 import type { Project } from '../model/project.ts';
 import { problemsFirst } from '../model/status.ts';
 import { joinWithDots, naturalOrder } from '../model/text.ts';
+import { DataBackups } from '../parts/backups.tsx';
 import { SearchField } from '../parts/controls.tsx';
 import { CopyList } from '../parts/copy-row.tsx';
 import { usePage, useRightsOnProject, useRoutesDuringProxyProblem } from '../parts/hooks.ts';
 import { JournalViewer } from '../parts/journal.tsx';
 import { RolloutProgress } from '../parts/project-status.tsx';
 import { RevisionList } from '../parts/revisions.tsx';
+import { SiteLinks } from '../parts/site-links.tsx';
 import { LinkedText, Text } from '../parts/text.tsx';
 import { TrafficPlot } from '../parts/traffic-plot.tsx';
 import { getUrlParam } from '../parts/url-hash.ts';
+import { UsagePlots } from '../parts/usage-plots.tsx';
 import { ResourceUsageTable } from '../parts/usage-table.tsx';
+import { Variables } from '../parts/variables.tsx';
 
 export function ProjectView({ name }: { name: string }) {
   const found = usePage().cluster.answers.projects.find(({ project }) => project === name);
@@ -21,7 +25,8 @@ export function ProjectView({ name }: { name: string }) {
 
 function ProjectDetails({ of }: { of: Project }) {
   const { project, number, state } = of;
-  const { cluster } = usePage();
+  const { cluster, rights } = usePage();
+  const hasRoutes = cluster.answers.summary.counts.routes !== undefined;
   const { canInspect } = useRightsOnProject(project);
   const routes = useRoutesDuringProxyProblem();
   const { copies, problems, outcome, instances } = useMemo(
@@ -35,6 +40,7 @@ function ProjectDetails({ of }: { of: Project }) {
       <p class="lead" aria-live="polite">
         <Text of={joinWithDots(`revision ${number}: ${outcome}`, instances, revisionSource(of))} />
       </p>
+      {hasRoutes && <SiteLinks project={project} />}
       {problems.slice(0, 3).map(({ key, title }) => (
         <p key={key} class="problem">
           <LinkedText of={title} />
@@ -46,7 +52,12 @@ function ProjectDetails({ of }: { of: Project }) {
           <RolloutProgress key={number} project={project} everyMs={1500} />
         </section>
       )}
-      {cluster.answers.summary.counts.routes !== undefined && <TrafficPlot of={of} />}
+      {hasRoutes && <TrafficPlot of={of} />}
+      {(rights.project ?? project) === project && <UsagePlots of={`v1/projects/${project}`} />}
+      <div class="columns project">
+        <DataBackups project={project} />
+        {canInspect && <Variables project={project} />}
+      </div>
       <div class="columns project">
         <RevisionList of={of} outcome={outcome} />
         <div>

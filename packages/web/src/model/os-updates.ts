@@ -1,0 +1,51 @@
+import { shortList } from '@muster/core/browser';
+import type { ClusterResponses, Machine } from './cluster.ts';
+import type { DisplayStatus } from './status.ts';
+import { formatAgo, joinWithDots, pluralize } from './text.ts';
+
+type Updates = ClusterResponses['updates'];
+type Row = Updates['machines'][number];
+
+/** Describes the OS updates of one machine, also while none is in progress. */
+export function machineUpdates({ id, update, presence }: Machine, updates: Updates) {
+  const group = updates.groups.find(({ name }) => name === update?.group);
+  const rollout = updates.packageRollouts?.find((each) => each.group === update?.group);
+  const { state, changes = [], keptBack = [], error, sourceError } = update?.packages ?? {};
+  const pending = state === 'installed' || state === 'booted' ? [] : changes;
+  const skipped = (rollout?.skipped ?? []).map(({ source, version }) => `${source} ${version}`);
+  const problem =
+    update?.problem ?? error ?? (rollout?.canary?.machine === id ? rollout.canary.failure : null);
+  const isChecked = state !== undefined && state !== 'unavailable' && state !== 'downloading';
+  const isCurrent = isChecked && pending.length === 0 && update?.state === 'updated';
+  let status: DisplayStatus = isCurrent && !sourceError && !group?.paused ? 'up' : 'pending';
+  if (problem || presence === 'absent') status = 'failed';
+  return {
+    status,
+    problem,
+    pending,
+    summary: joinWithDots(
+      isChecked ? pendingText(pending) : 'pending packages are not known',
+      isChecked && rollout?.install === 'security' && 'only security updates',
+      isChecked && rollout && `checked ${formatAgo(rollout.frozenAt)}`,
+      update?.state === 'waiting' && !problem && (update.why ?? 'waits for a reboot'),
+      update?.task === 'reboot' && update.state !== 'waiting' && update.state,
+    ),
+    notes: [
+      skipped.length > 0 && `skipped: ${shortList(skipped, 10)}`,
+      keptBack.length > 0 && `left out: ${shortList(keptBack, 10)}`,
+      sourceError,
+    ].filter((note) => typeof note === 'string'),
+    window: update === null ? presence : windowText(group),
+  };
+}
+
+function pendingText(changes: NonNullable<Row['packages']>['changes']): string {
+  const security = changes.filter(({ isSecurity }) => isSecurity).length;
+  const count = pluralize(changes.length, 'pending package');
+  return security === 0 ? count : `${count}, ${security} for security`;
+}
+
+function windowText(group: Updates['groups'][number] | undefined): string {
+  if (group === undefined) return 'automatic updates are off';
+  return group.paused ? `paused by ${group.paused.by}` : `window: ${group.windowState}`;
+}
