@@ -17,7 +17,7 @@ Requires: libnss_systemd.so.2()(64bit), systemd, (dbus or dbus-1)
 Requires(post): systemd, /usr/bin/systemd-sysusers, grep
 Requires(preun): systemd, coreutils, gawk, grep
 Recommends: /usr/bin/curl, ca-certificates, (iproute or iproute2)
-Suggests: e2fsprogs, git, haproxy >= 2.6, nftables, openssh-clients, restic, rsync
+Suggests: e2fsprogs, git, haproxy >= 2.6, nftables, openssh-clients, restic, rsync, wireguard-tools
 
 %description
 muster runs systemd units across a cluster of machines. This package has

@@ -26,7 +26,7 @@ const sections = {
     /^\/v1\/(units|states|plan|wait|failed-changes|timers|homes|left-data|data-backups|data-operations)\b/,
   projects: /^\/v1\/(projects|images|limits)\b/,
   machines: /^\/v1\/(machines|machine-names|brake|moves|rebalance|updates)\b/,
-  network: /^\/v1\/(names|targets|routes|firewall)\b/,
+  network: /^\/v1\/(names|targets|routes|firewall|encryption)\b/,
   secrets: /^\/v1\/credentials\b/,
   files: /^\/v1\/trees\b/,
   access: /^\/v1\/(join|renew|tokens|certificates)\b/,

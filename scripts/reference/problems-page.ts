@@ -41,6 +41,8 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'A machine responds, but cannot follow the restored cluster: the machine or its state is newer than the backup, or its musterd is too old.',
   'machine-absent': `A machine that has units or their data is unreachable. \`units\` lists those that wait for it. ${fix('a-machine-is-unreachable')}`,
   'disk-unwritable': `The state or runtime directory of a machine is full or read-only. ${fix('a-disk-is-full')}`,
+  'encryption-failing':
+    'A machine cannot set up [the encrypted tunnel](../../guides/encryption.md), or does not reach another machine through it. No traffic falls back to clear text.',
   'firewall-failing':
     'A machine cannot load the rules of [the firewall](../../guides/firewall.md), or its musterd is too old. Its units keep running.',
   'ufw-drops-proxy':

@@ -11,6 +11,7 @@ import { variableOperations } from './credentials/project-variables.ts';
 import { dataOperations } from './data/operations.ts';
 import { eventOperations } from './events/operations.ts';
 import { fileOperations } from './files/operations.ts';
+import { encryptionOperations } from './encryption/operations.ts';
 import { firewallOperations } from './firewall/operations.ts';
 import type { ApiContext, PrometheusExporter } from './http/context.ts';
 import { sendJson } from './http/exchange.ts';
@@ -71,6 +72,7 @@ export const apiOperations: OperationsByPath = {
   ...accessOperations,
   ...clusterOperations,
   ...firewallOperations,
+  ...encryptionOperations,
   ...problemOperations,
   ...notifyOperations,
   ...machineOperations,

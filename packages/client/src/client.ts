@@ -4,6 +4,8 @@ import type {
   ClusterProblemsBody,
   ClusterBody,
   EtcdMaintenanceBody,
+  EncryptionBody,
+  EncryptionPatch,
   FirewallBody,
   FirewallPatch,
   PlacementExplainBody,
@@ -210,6 +212,9 @@ function clientOver(
     /** Changes the policy of the whole cluster. It does not move units that already run. */
     setPolicy: (policy: Partial<Omit<SchedulerPolicyBody, 'origin'>>) =>
       json<SchedulerPolicyBody>('PATCH', '/v1/cluster', policy),
+    encryption: () => get<EncryptionBody>('/v1/encryption'),
+    setEncryption: (patch: EncryptionPatch) =>
+      json<EncryptionBody>('PATCH', '/v1/encryption', patch),
     firewall: () => get<FirewallBody>('/v1/firewall'),
     setFirewall: (patch: FirewallPatch) => json<FirewallBody>('PATCH', '/v1/firewall', patch),
     states: async () => (await get<UnitStatesBody>('/v1/states')).states,

@@ -4,7 +4,10 @@ import type { DaemonFlags } from '@muster/host';
 
 /** The parsed arguments. For `misuse`, the caller prints the message and exits with status 2. */
 type CommandLine =
-  | { readonly type: 'run' | 'check' | 'remove-names'; readonly flags: DaemonFlags }
+  | {
+      readonly type: 'run' | 'check' | 'remove-names' | 'remove-tunnel';
+      readonly flags: DaemonFlags;
+    }
   | { readonly type: 'help' | 'version' }
   | { readonly type: 'misuse'; readonly message: string };
 
@@ -24,6 +27,7 @@ this machine is the leader, it also assigns units to machines.
   --check          check the configuration and certificates, and exit
   --remove-names   remove the service discovery names from the hosts files and exit;
                    stop musterd first
+  --remove-tunnel  remove the encrypted tunnel and exit; stop musterd first
   --version        print the version and exit
   --help           print this help and exit
 
@@ -40,6 +44,7 @@ const options = {
   'accept-store': { type: 'boolean' },
   check: { type: 'boolean' },
   'remove-names': { type: 'boolean' },
+  'remove-tunnel': { type: 'boolean' },
   version: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
 } as const;
@@ -55,7 +60,7 @@ export function parseCommandLine(args: readonly string[]): CommandLine {
   if (values.version === true) return { type: 'version' };
   const text = (value: string | boolean | undefined): string | null =>
     typeof value === 'string' ? value : null;
-  const action = values['remove-names'] === true ? 'remove-names' : 'run';
+  const action = (['remove-names', 'remove-tunnel'] as const).find((name) => values[name]) ?? 'run';
   return {
     type: values.check === true ? 'check' : action,
     flags: {

@@ -13,7 +13,7 @@ import {
   UnitHealthProber,
   openBundleMountHost,
 } from '@muster/provision';
-import type { IsolationController } from '@muster/provision';
+import type { IsolationController, TunnelController } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
 import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
 import { OutageLog } from '@muster/telemetry';
@@ -37,6 +37,7 @@ interface AgentOptions extends Pick<
   'files' | 'containers' | 'runner' | 'firewall' | 'proxy'
 > {
   readonly isolation: IsolationController | null;
+  readonly tunnel: TunnelController | null;
   readonly offline: OfflineStartComponent;
   /** Called with the reason when this process can no longer register the machine. */
   readonly fail: (error: unknown) => void;
@@ -70,7 +71,7 @@ export function createAgent(context: DaemonContext, options: AgentOptions) {
 /** Creates the `Agent` with its dependencies, and returns those that have to be run or closed. */
 function assembleAgent(
   context: DaemonContext,
-  { files, containers, runner, offline, isolation, firewall, proxy }: AgentOptions,
+  { files, containers, runner, offline, isolation, firewall, tunnel, proxy }: AgentOptions,
 ) {
   const { config, running, registry, metrics, env, clock } = context;
   const { machine } = running;
@@ -94,6 +95,7 @@ function assembleAgent(
     emptyStarts: config.agent.manager === 'system' ? emptyStarts : undefined,
     hostClash: createConfinementCheck(context, isolation),
     firewall: firewall ?? undefined,
+    tunnel: tunnel ?? undefined,
     prober,
     portStore: openNumberMapFile(join(config.state, 'ports.json'), log),
     upHistoryStore: openNumberMapFile(join(config.state, 'up.json'), log),

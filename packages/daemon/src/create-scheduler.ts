@@ -1,4 +1,5 @@
 import { createCertificateController } from '@muster/ingress';
+import { leadEncryption } from '@muster/provision';
 import { Scheduler } from '@muster/scheduler';
 import type { ApiComponents } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
@@ -13,7 +14,7 @@ function leaderTtlSeconds(machineTtlSeconds: number): number {
   return Math.min(Math.max(3, Math.floor(machineTtlSeconds / 3)), 10);
 }
 
-/** Creates the scheduler. While it leads, it also runs the certificate controller, alerts and undos. */
+/** Creates the scheduler. While it leads, it also handles certificates, encryption, alerts and undos. */
 export function createScheduler(
   context: DaemonContext,
   { member, alerts, api }: Pick<ApiComponents, 'member' | 'alerts'> & { readonly api: DaemonApi },
@@ -48,6 +49,7 @@ export function createScheduler(
       const leading = { ...access, placesAll: () => placesAll };
       await Promise.all([
         certificates.run(access, signal),
+        leadEncryption(context, access.view, signal),
         alerts.whileLeading(leading, signal),
         api.server.whileLeading(access.view, signal),
       ]);

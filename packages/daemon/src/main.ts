@@ -12,7 +12,7 @@ import {
   EtcdIdentityFile,
 } from '@muster/host';
 import type { Config, DaemonFlags, InstanceLock } from '@muster/host';
-import { removeNamesFromHostsFiles } from '@muster/provision';
+import { openTunnelHost, removeNamesFromHostsFiles } from '@muster/provision';
 import { runSetupProcess } from '@muster/membership';
 import { defaultUnitDirectory } from '@muster/systemd';
 import { createLog } from '@muster/telemetry';
@@ -54,6 +54,9 @@ async function main(): Promise<number> {
       if (problem !== null) process.stderr.write(`musterd: ${problem}\n`);
       return problem === null ? 0 : exitFailure;
     }
+    case 'remove-tunnel':
+      await openTunnelHost((await load(command.flags)).config).remove();
+      return 0;
     case 'run':
       await run(command.flags);
       return 0;

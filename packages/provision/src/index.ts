@@ -1,5 +1,9 @@
 export { createCredentialController, credentialFetcher } from './credentials/create-controller.ts';
 export { openCredentialFiles } from './credentials/credential-files.ts';
+export { leadEncryption } from './encryption/encryption-leader.ts';
+export { createTunnelController } from './encryption/tunnel-controller.ts';
+export type { TunnelController } from './encryption/tunnel-controller.ts';
+export { openTunnelHost } from './encryption/tunnel-host.ts';
 export { createBundleService } from './files/create-bundle-service.ts';
 export type { BundleService } from './files/create-bundle-service.ts';
 export { LocalBundleManager } from './files/machine-bundles.ts';

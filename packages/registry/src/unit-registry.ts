@@ -40,6 +40,7 @@ import {
   encodePolicy,
   encodeFirewall,
 } from './records/codec.ts';
+import { encodeEncryption } from './records/encryption-codec.ts';
 import { encodeAudit } from './records/audit-codec.ts';
 import { createRestoreRegistry } from './features/restore-registry.ts';
 import { EtcdCredentialRegistry } from './features/credential-registry.ts';
@@ -97,6 +98,8 @@ export class EtcdUnitRegistry implements UnitRegistry {
     this.backupStorage = createBackupStorageRegistry(options, one);
     this.policy = {
       write: (policy, expect) => this.#one(recordWrite(keys.policy, expect, policy, encodePolicy)),
+      writeEncryption: (settings, expect) =>
+        this.#one(recordWrite(keys.encryption, expect, settings, encodeEncryption)),
       writeFirewall: (settings, expect) =>
         this.#one(recordWrite(keys.firewall, expect, settings, encodeFirewall)),
       writeRebalance: (rebalance, expect) =>

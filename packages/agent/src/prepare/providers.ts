@@ -13,6 +13,8 @@ import { proxyProvider } from './proxy.ts';
 import type { ProxyConfigUpdater, ProxyProviderOptions } from './proxy.ts';
 import { timerStampProvider } from './stamps.ts';
 import type { TimerStampOptions } from './stamps.ts';
+import { tunnelProvider } from './tunnel.ts';
+import type { TunnelReadiness } from './tunnel.ts';
 import { backupFilesProvider, diskImageProvider } from './unit-data.ts';
 import type { UnitDataHost } from './unit-data.ts';
 
@@ -30,6 +32,8 @@ export interface ProviderOptions extends BundleMountOptions {
   readonly credentials?: CredentialInstaller | undefined;
   /** Required if the agent can be assigned a unit with `Proxy=`. */
   readonly proxy?: ProxyConfigUpdater | undefined;
+  /** Without this, units start whether or not the cluster encrypts its traffic. */
+  readonly tunnel?: TunnelReadiness | undefined;
 }
 
 /** Lists the providers in the order in which they work. A pull may need a credential, or files. */
@@ -38,6 +42,7 @@ export function createProviders(
 ): readonly Provider[] {
   const { credentials, containers, dataHost } = options;
   return [
+    options.tunnel && tunnelProvider(options.tunnel),
     confinementCheckProvider(options.hostClash),
     credentials && credentialProvider(credentials),
     options.emptyStarts && new EmptyStartGuard(options.emptyStarts),

@@ -124,7 +124,7 @@ async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry)
   });
 }
 
-/** Refuses a machine that would leave ports or routes open, or open a project as the leader. */
+/** Refuses a machine that would leave ports, routes or traffic open, or open a project as the leader. */
 function assertKeepsProtection(
   { details }: JoinRequest,
   { role }: JoinToken,
@@ -140,11 +140,13 @@ function assertKeepsProtection(
     refuse('RouteAuth= and RouteAllow=');
   if (role === 'server' && !knowsFeature(musterd, 'isolation') && hasIsolatedProject(snapshot))
     refuse('limits with --connect');
-  if (snapshot.firewall?.isOn !== true) return;
-  if (!knowsFeature(musterd, 'firewall')) refuse('firewall');
-  const problem = details?.['firewallProblem'];
-  if (typeof problem === 'string')
-    throw new ConflictError(`this machine cannot enforce the cluster's firewall: ${problem}`);
+  for (const feature of ['firewall', 'encryption'] as const) {
+    if (snapshot[feature]?.isOn !== true) continue;
+    if (!knowsFeature(musterd, feature)) refuse(feature);
+    const problem = details?.[`${feature}Problem`];
+    if (typeof problem === 'string')
+      throw new ConflictError(`this machine cannot enforce the cluster's ${feature}: ${problem}`);
+  }
 }
 
 async function readRequest(exchange: HttpExchange): Promise<JoinRequest> {

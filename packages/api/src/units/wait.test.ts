@@ -93,6 +93,7 @@ class View {
       acme: null,
       notify: null,
       firewall: null,
+      encryption: null,
       notified: null,
       backupStorage: null,
       serverTurn: null,

@@ -139,6 +139,7 @@ export class ClusterInMemory {
       acme: null,
       notify: null,
       firewall: null,
+      encryption: null,
       notified: null,
       backupStorage: null,
       serverTurn: null,

@@ -9,6 +9,7 @@ import { checklistLines } from '../output/checklist-lines.ts';
 import { yesOption } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { textFormatOption } from '../output/print-data.ts';
+import { encryptionLine, setEncryption } from '../servers/encryption.ts';
 import { firewallLines, readFirewallSetting, setFirewall } from '../servers/firewall.ts';
 
 const etcdRestartNote =
@@ -23,7 +24,10 @@ export function defineClusterVerb(cluster: Command, context: CommandContext): vo
     .action(async () => {
       const { policy } = await context.connect().cluster();
       const firewall = await context.connect().firewall().catch(nullIfUnsupported);
-      await context.printResult({ ...policy, ...(firewall && { firewall }) }, policyLine(policy));
+      const encryption = await context.connect().encryption().catch(nullIfUnsupported);
+      const all = { ...policy, ...(firewall && { firewall }), ...(encryption && { encryption }) };
+      await context.printResult(all, policyLine(policy));
+      if (encryption?.origin) context.printText(encryptionLine(encryption));
       if (firewall?.origin) context.printText(firewallLines(firewall).join('\n'));
       assertFreshResponse(context);
     });
@@ -37,11 +41,13 @@ export function defineClusterVerb(cluster: Command, context: CommandContext): vo
     .description('change a setting; running units stay where they are')
     .argument(
       '<key=value>',
-      'placement=spread|pack, rebalance=manual|auto, etcd=default|large, packages=NAME,…, dismiss=ITEM,…, firewall=on|off or firewall-allow=NETWORK,…',
+      'placement=spread|pack, rebalance=manual|auto, etcd=default|large, packages=NAME,…, dismiss=ITEM,…, encryption=on|off, firewall=on|off or firewall-allow=NETWORK,…',
     )
     .addOption(yesOption())
     .addOption(textFormatOption())
     .action(async (pair: string, options: ConfirmOptions) => {
+      if (pair === 'encryption=on' || pair === 'encryption=off')
+        return setEncryption(context, pair === 'encryption=on');
       const firewall = readFirewallSetting(pair);
       if (firewall !== null) return setFirewall(context, firewall, options);
       const setting = readSetting(pair);
@@ -108,6 +114,6 @@ function readSetting(pair: string): Setting {
   const setting = settings.get(pair);
   if (setting !== undefined) return setting;
   throw new UsageError(
-    `"${pair}" is none of ${[...settings.keys()].join(', ')}, packages=NAME, dismiss=ITEM, firewall=on, firewall=off, firewall-allow=NETWORK`,
+    `"${pair}" is none of ${[...settings.keys()].join(', ')}, packages=NAME, dismiss=ITEM, encryption=on, encryption=off, firewall=on, firewall=off, firewall-allow=NETWORK`,
   );
 }

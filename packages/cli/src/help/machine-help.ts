@@ -2,7 +2,7 @@
 export const setupHelp = {
   setup: {
     details:
-      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy and nftables, runs init and join, and logs you in. A new cluster gets the firewall, the proxy and rebalance=auto. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. --certificates, --backup, --webhook and --updates also work on a cluster that exists, whose roles and other settings stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
+      "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy and nftables, runs init and join, and logs you in. A new cluster gets the firewall, the proxy and rebalance=auto. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. --certificates, --backup, --webhook, --updates and --encryption also work on a cluster that exists, whose roles and other settings stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
     examples: [
       ['setup root@a root@b root@c --install nodejs', 'makes a cluster of three servers'],
       ['setup root@a root@d', 'adds d to the cluster of the server a'],
@@ -305,16 +305,17 @@ export const machineHelp = {
   },
   'cluster checklist': {
     details:
-      'The items are a trusted certificate, alerts, off-site backups, OS updates, the firewall, and the backups of sticky units. A missing one changes no exit status and sends no alert.',
+      'The items are a trusted certificate, alerts, off-site backups, OS updates, the firewall, encryption between public addresses, and the backups of sticky units. A missing one changes no exit status and sends no alert.',
     examples: [['cluster checklist', 'prints a command for each missing item']],
   },
   'cluster set': {
     details:
-      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back. packages= replaces the list of Debian packages that setup installs on each host, and installs nothing itself. dismiss= names the items of "cluster checklist" that status and the web UI omit, or all. firewall=on closes the ports of units to all but the machines of the cluster and the networks of firewall-allow=, and lists these ports first. The proxy and PublicPorts= stay open.',
+      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back. packages= replaces the list of Debian packages that setup installs on each host, and installs nothing itself. dismiss= names the items of "cluster checklist" that status and the web UI omit, or all. firewall=on closes the ports of units to all but the machines of the cluster and the networks of firewall-allow=, and lists these ports first. The proxy and PublicPorts= stay open. encryption=on sends the traffic between machines through WireGuard on UDP port 7453. It tests each pair of machines first, and changes nothing if one fails.',
     examples: [
       ['cluster set placement=pack', 'fills one machine after the other'],
       ['cluster set placement=spread', 'chooses the least loaded machine again'],
       ['cluster set firewall=on', 'closes the ports of units to outsiders'],
+      ['cluster set encryption=on', 'encrypts the traffic between machines'],
       ['cluster set etcd=large', 'restarts etcd with other settings, one server at a time'],
     ],
   },

@@ -107,6 +107,15 @@ assemble_package() {
   bash "$source/packaging/assemble.sh" "$work_directory" "${version/'~'/-}" "$mirror" "$fallback"
 }
 
+# wireguard-tools recommends a kernel, which a host with its provider's own must not get.
+install_wireguard() {
+  local packages=(wireguard-tools)
+  if [[ ! -e /sys/module/wireguard ]] && ! modprobe wireguard 2>/dev/null; then
+    packages+=(wireguard-go)
+  fi
+  apt_install -q --no-install-recommends -- "${packages[@]}"
+}
+
 # With an empty version, this installs only the Debian packages.
 install_packages() {
   local version=$1 mirror=$2 fallback=$3
@@ -117,6 +126,9 @@ install_packages() {
   finish_interrupted_dpkg
   update_package_lists
   apt_install -qq --simulate -- "${packages[@]}" >/dev/null
+  if [[ " ${packages[*]} " == *' wireguard-tools '* ]]; then
+    install_wireguard
+  fi
   if [[ -n $version ]]; then
     if [[ -e $work_directory/source.tgz ]]; then
       assemble_package "$version" "$mirror" "$fallback"

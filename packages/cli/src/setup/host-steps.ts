@@ -1,4 +1,10 @@
-import type { NewTokenBody, SchedulerPolicyBody, ServersBody } from '@muster/protocol';
+import { tunnelPackages } from '@muster/core';
+import type {
+  EncryptionBody,
+  NewTokenBody,
+  SchedulerPolicyBody,
+  ServersBody,
+} from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import type { ClusterFacts, HostPlan } from './plan.ts';
 import { HostError } from './ssh-host.ts';
@@ -134,6 +140,9 @@ export async function rememberPackages(server: Host, added: readonly string[]): 
   await askServer(server, 'cluster', 'set', `packages=${all.join(',')}`);
 }
 
+/** Encryption may have been turned on by hand, and new hosts cannot join without its packages. */
 async function rememberedPackages(server: Host): Promise<readonly string[]> {
-  return (await askServer<SchedulerPolicyBody>(server, 'cluster')).packages ?? [];
+  type Settings = SchedulerPolicyBody & { encryption?: EncryptionBody };
+  const { packages = [], encryption } = await askServer<Settings>(server, 'cluster');
+  return [...new Set([...packages, ...(encryption?.isOn ? tunnelPackages : [])])];
 }

@@ -262,12 +262,13 @@ export function warn({ terminal }: CommandContext, warnings: readonly string[]):
   for (const warning of warnings) terminal.printError(`warning: ${escapeControls(warning)}`);
 }
 
-function closingLines({ hosts, first }: Setup, isReachable: boolean): string[] {
+function closingLines({ hosts, first, options }: Setup, isReachable: boolean): string[] {
+  const clearText = `Traffic between machines is not encrypted without --encryption: see ${manualPage('docs/guides/encryption.md')}`;
   const doubt = 'but visitors may not get through: see the warnings above.';
   if (first.step === 'init')
     return [
       `${isReachable ? 'The cluster is ready.' : `The cluster runs, ${doubt}`} Next: "musterctl new STACK" and "musterctl apply units".`,
-      `Traffic between units is not encrypted: see ${manualPage('docs/guides/firewall.md')}`,
+      ...(options.settings.encrypts ? [] : [clearText]),
     ];
   const replacements = hosts
     .filter(({ replaces }) => replaces !== null)

@@ -14,6 +14,7 @@ export interface SettingsOptions {
   readonly webhook?: string;
   readonly webhookFormat?: string;
   readonly updates?: string;
+  readonly encryption?: boolean;
 }
 
 /** The settings that the user has named, with the contents of their files. */
@@ -22,6 +23,7 @@ export interface WantedSettings {
   readonly backup?: ResticEnv;
   readonly webhook?: { readonly url: string; readonly format: string | undefined };
   readonly updateWindow?: string;
+  readonly encrypts?: true;
 }
 
 export function settingsOptions(): Option[] {
@@ -38,6 +40,7 @@ export function settingsOptions(): Option[] {
       '--updates <window>',
       'install OS updates in this window, such as 02:00/4h',
     ).argParser(parseWindow),
+    new Option('--encryption', 'encrypt the traffic between the machines with WireGuard'),
   ];
 }
 
@@ -63,6 +66,7 @@ export async function readWantedSettings(options: SettingsOptions): Promise<Want
     ...(backup !== undefined && { backup: await readResticEnv(backup) }),
     ...(webhook !== undefined && { webhook: { url: await readWebhook(webhook), format } }),
     ...(updates !== undefined && { updateWindow: updates }),
+    ...(options.encryption === true && { encrypts: true }),
   };
 }
 

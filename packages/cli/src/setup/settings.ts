@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/core';
+import { messageOf, tunnelPort } from '@muster/core';
 import { acmeRootCredential } from '@muster/core/routes';
 import type { OsUpdatesBody, UnitBody } from '@muster/protocol';
 import { askServer } from './host-steps.ts';
@@ -25,6 +25,7 @@ export async function planSettings(hosts: Hosts, wanted: WantedSettings): Promis
   if (certificates !== undefined && step !== 'init') await assertProxyStandsAlone(server);
   // The first backup comes last, so that it contains the other settings.
   return [
+    ...(wanted.encrypts ? [encryptionChange(server)] : []),
     ...(certificates === undefined ? [] : [certificatesChange(server, certificates)]),
     ...(webhook === undefined ? [] : [webhookChange(server, webhook)]),
     ...(await updatesChanges(hosts, updateWindow)),
@@ -55,6 +56,15 @@ async function assertProxyStandsAlone(server: Host): Promise<void> {
   refuse([
     '--certificates needs a project "proxy" that has only proxy.service: set Certificates= in the unit file of your proxy instead, and apply it',
   ]);
+}
+
+function encryptionChange(server: Host): SettingChange {
+  return {
+    name: 'encryption',
+    text: `WireGuard between the machines, on UDP port ${tunnelPort}`,
+    apply: (onLine) =>
+      server.change('musterctl', { args: ['cluster', 'set', 'encryption=on'], onLine }),
+  };
 }
 
 function certificatesChange(

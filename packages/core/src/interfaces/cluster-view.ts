@@ -6,6 +6,7 @@ import type { Assignment, Placement } from '../model/assignment.ts';
 import type { RollingUpdate } from '../model/rolling-update.ts';
 import type { Brake, CorruptRecord, Leader, Policy } from '../model/cluster.ts';
 import type { Credential } from '../model/credential.ts';
+import type { EncryptionSettings } from '../model/encryption.ts';
 import type { FirewallSettings } from '../model/firewall.ts';
 import type { StickyPin } from '../model/pin.ts';
 import type { JobRuns } from '../model/job-run.ts';
@@ -88,6 +89,7 @@ export interface ClusterSnapshot {
   /** Null if no operator has set a policy. */
   readonly policy: Policy | null;
   readonly firewall: FirewallSettings | null;
+  readonly encryption: EncryptionSettings | null;
   /** Null if no rebalance is under way, and the last one did not fail. */
   readonly rebalance: Rebalance | null;
   /** Null if no move is under way, except those of a rebalance. */

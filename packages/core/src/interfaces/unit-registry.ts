@@ -5,6 +5,7 @@ import type { ProjectRegistry } from './projects.ts';
 import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { Assignment, RescheduleHistory } from '../model/assignment.ts';
 import type { RollingUpdate, ChangeWrite } from '../model/rolling-update.ts';
+import type { EncryptionSettings } from '../model/encryption.ts';
 import type { FirewallSettings } from '../model/firewall.ts';
 import type { StickyPinFields } from '../model/pin.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
@@ -86,6 +87,10 @@ export interface StickyPinWrite {
 /** Writes the settings of the whole cluster. `expect` is the expected mod revision, or 0. */
 interface PolicyRegistry {
   write(policy: Omit<Policy, 'modRevision'>, expect: Revision): Promise<UnitWriteResult>;
+  writeEncryption(
+    settings: Omit<EncryptionSettings, 'modRevision'>,
+    expect: Revision,
+  ): Promise<UnitWriteResult>;
   writeFirewall(
     settings: Omit<FirewallSettings, 'modRevision'>,
     expect: Revision,

@@ -1,3 +1,4 @@
+import type { TunnelReport } from './encryption.ts';
 import type { MachineNotes } from './machine-notes.ts';
 import type { UfwClosedPort } from './ufw.ts';
 import type { Origin, Revision } from './unit.ts';
@@ -104,6 +105,8 @@ export interface Machine {
   readonly hasFirewall?: true | undefined;
   /** Why the machine cannot load or remove these rules. Absent if it can. */
   readonly firewallProblem?: string | undefined;
+  /** Absent while the machine has no encrypted tunnel, and needs none. */
+  readonly tunnel?: TunnelReport | undefined;
   /** The proxy's ports that ufw drops, whether or not a proxy runs here. Absent if there are none. */
   readonly ufwClosedPorts?: readonly UfwClosedPort[] | undefined;
   /** ufw drops the name lookups or the outgoing connections of containers that run here. */

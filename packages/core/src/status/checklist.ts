@@ -1,6 +1,7 @@
 import { hasBackupStorage } from '../data/backup-job.ts';
 import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { isPublicAddress } from '../model/firewall.ts';
 import { letsEncryptStaging } from '../options/routing.ts';
 import { certificateFinder } from '../routes/proxy-credentials.ts';
 import { findProxyUnit } from '../routes/proxy-unit.ts';
@@ -29,6 +30,7 @@ const checks = {
   updates: missingUpdates,
   firewall: ({ firewall }) =>
     firewall?.isOn ? null : { title: 'the firewall', remedy: 'musterctl cluster set firewall=on' },
+  encryption: missingEncryption,
   data: missingDataBackups,
 } satisfies Record<string, (snapshot: ClusterSnapshot, now: number) => MissingItem | null>;
 
@@ -56,6 +58,16 @@ function missingCertificates(snapshot: ClusterSnapshot, now: number): MissingIte
   );
   if (hosts.length > 0 && !needsCa) return null;
   return { title: 'a trusted certificate', remedy: `${setup} --certificates letsencrypt` };
+}
+
+function missingEncryption({ encryption, machines }: ClusterSnapshot): MissingItem | null {
+  if (encryption?.isOn || machines.size < 2) return null;
+  const isExposed = [...machines.values()].some(
+    ({ address }) => address !== null && isPublicAddress(address),
+  );
+  return isExposed
+    ? { title: 'encryption between machines', remedy: `${setup} --encryption` }
+    : null;
 }
 
 function missingUpdates(snapshot: ClusterSnapshot): MissingItem | null {

@@ -29,6 +29,7 @@ import {
   findHaltedOsUpdates,
   findUnwritableDisks,
 } from './machine-problems.ts';
+import { findFailingTunnels } from './encryption-problems.ts';
 import {
   findFailingApt,
   findOverdueUpdates,
@@ -139,6 +140,7 @@ const finders = {
   'machine-absent': findAbsentMachines,
   'disk-unwritable': findUnwritableDisks,
   'firewall-failing': findFailingFirewalls,
+  'encryption-failing': findFailingTunnels,
   'ufw-drops-proxy': findProxiesBehindUfw,
   'ufw-drops-containers': findContainersBehindUfw,
   'clock-skew': findSkewedClocks,

@@ -18,7 +18,7 @@ import {
   writeMembership,
 } from '@muster/host';
 import type { Membership } from '@muster/host';
-import { openFirewallHost } from '@muster/provision';
+import { openFirewallHost, openTunnelHost } from '@muster/provision';
 import {
   checkCertificateExpiry,
   findEtcdMember,
@@ -190,6 +190,7 @@ async function enrol(setup: Setup, request: TokenRequest, change?: KeyChange): P
     boundTo: await clusterIdOfLocalUnits(setup),
     serverProblem: await checkCanRunEtcd(setup, address),
     firewallProblem: await openFirewallHost(config).probe(),
+    encryptionProblem: await openTunnelHost(config).check(),
     recordVersion,
     actedOn: former === null ? 0 : await lastRevisionIfRestored(state),
   };

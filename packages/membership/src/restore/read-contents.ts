@@ -1,5 +1,5 @@
 import type { UnpackedBackup } from '@muster/cluster-backup';
-import { isMachineRole } from '@muster/core';
+import { isMachineRole, tunnelPackages } from '@muster/core';
 import { unitsInBackup } from '@muster/core/recovery';
 import type { BackupContents, RestoreRequest } from '@muster/core/recovery';
 import type { RestoredEtcdData } from './stage-snapshot.ts';
@@ -24,7 +24,12 @@ export async function readBackupContents(
     logins: saved.holders
       .filter(({ role, revoked }) => !isMachineRole(role) && revoked === undefined)
       .map(({ name }) => name),
-    packages: records.policy?.packages ?? [],
+    packages: [
+      ...new Set([
+        ...(records.policy?.packages ?? []),
+        ...(records.encryption?.isOn ? tunnelPackages : []),
+      ]),
+    ],
     hasStorage: records.backupStorage !== null,
     projects: [...records.projects.keys()].sort(),
     trialProjects: trial?.projects ?? null,

@@ -3,7 +3,12 @@ import { join } from 'node:path';
 import { processActivityOf, isDown } from '@muster/core';
 import { EtcdIdentityFile } from '@muster/host';
 import { LocalHaproxy } from '@muster/ingress';
-import { openCredentialFiles, openFirewallHost, openIsolationFirewall } from '@muster/provision';
+import {
+  openCredentialFiles,
+  openFirewallHost,
+  openIsolationFirewall,
+  openTunnelHost,
+} from '@muster/provision';
 import { FileCheckpointStore, openSystemd, removeAllExecs } from '@muster/systemd';
 import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';
@@ -20,6 +25,7 @@ const clusterFiles = [
   'up.json',
   'isolation.json',
   'firewall.json',
+  'tunnel.json',
   'lease.json',
   'known-store.json',
   'notice.json',
@@ -56,6 +62,7 @@ export async function removeOtherClusterState(
   await openCredentialFiles(setup.config, process.env)?.removeAll();
   await new LocalHaproxy(setup).removeAll();
   await openFirewallHost(setup.config).remove();
+  await openTunnelHost(setup.config).remove();
   await removeStateFiles(setup, ...clusterFiles);
 }
 

@@ -46,6 +46,7 @@ function boot(changes: Partial<FirewallHost> = {}): FirewallController {
     ownAddresses: () => ['192.0.2.1'],
     host: {
       probe: async () => null,
+      probeEtcdLimit: async () => null,
       load: async (loaded) => void (rules = loaded),
       areLoaded: async () => true,
       saveForBoot: async () => undefined,
@@ -180,6 +181,13 @@ test('a machine that cannot load the rules starts its units, and reports why', a
     stop.abort();
   }, stop.signal);
   expect(reports).toEqual([{ addresses: ['192.0.2.1'], firewallProblem: 'nft is missing' }]);
+});
+
+test('a kernel that cannot count connections gets all rules but the limit for etcd', async () => {
+  await enforced(boot());
+  expect(rules?.limitsEtcd).toBe(true);
+  expect(await enforced(boot({ probeEtcdLimit: async () => 'no such file' }))).toBe(all);
+  expect(rules?.limitsEtcd).toBe(false);
 });
 
 test('text that is no address does not reach the script', () => {

@@ -52,6 +52,7 @@ export class FirewallController {
   #reported: Report = {};
   /** The script that is in force, '' if there are no rules, or null if that is unknown. */
   #loaded: string | null = null;
+  #limitsEtcd = false;
   #failedAt = -Infinity;
   #waitsUntil: number | undefined;
 
@@ -132,6 +133,7 @@ export class FirewallController {
     if (!this.#loaded) {
       const problem = await host.probe();
       if (problem !== null) throw new Error(problem);
+      this.#limitsEtcd = hasEtcd && (await this.#canLimitEtcd());
     }
     if (verifies || !this.#loaded || this.#sshPorts.length === 0) {
       const found = await host.sshPorts();
@@ -145,13 +147,22 @@ export class FirewallController {
       if (known.includes(address) || clock.monotonic() - at > admittedMs)
         this.#admitted.delete(address);
     const members = [...known, ...this.#admitted.keys()];
-    const rules = { allow, members, closed: [...peers, ...(await this.#unitPorts())] };
+    const limitsEtcd = this.#limitsEtcd;
+    const rules = { allow, members, limitsEtcd, closed: [...peers, ...(await this.#unitPorts())] };
     const script = firewallScripts(rules).ordinary;
     if (script !== this.#loaded || (verifies && !(await host.areLoaded()))) await host.load(rules);
     this.#loaded = script;
     if (!hasEtcd || !verifies) return;
-    const atBoot = { allow, members: known, closed: peers };
+    const atBoot = { allow, members: known, limitsEtcd, closed: peers };
     await host.saveForBoot(atBoot).catch((err: unknown) => this.#cannotSave(err));
+  }
+
+  /** A kernel without nft_connlimit still gets the other rules. */
+  async #canLimitEtcd(): Promise<boolean> {
+    const problem = await this.#options.host.probeEtcdLimit();
+    if (problem !== null)
+      this.#options.log.warn({ problem }, 'cannot limit the connections of outsiders to etcd');
+    return problem === null;
   }
 
   async #unitPorts(): Promise<Port[]> {

@@ -1,3 +1,4 @@
+import { tunnelPort } from '@muster/core';
 import {
   clientPorts,
   formatPortSpan,
@@ -76,6 +77,8 @@ function tableBody(policy: IsolationPolicy, cgroupPrefix: string, priority: numb
       `type filter hook output priority ${priority}`,
       // Judging only the first packet leaves open connections alone, and needs no tracking.
       'tcp flags & (syn | ack) != syn accept',
+      // The kernel's WireGuard leaves the unit's socket on the encrypted form of an accepted packet.
+      `udp sport ${tunnelPort} udp dport ${tunnelPort} accept`,
       `socket cgroupv2 level 1 "${top}" goto confined`,
       `socket cgroupv2 level 1 "${cgroupPrefix}init.scope" goto sockets`,
     ]),

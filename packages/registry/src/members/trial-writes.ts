@@ -1,6 +1,7 @@
 import { templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { encodeUnit } from '../records/codec.ts';
+import { encodeEncryption } from '../records/encryption-codec.ts';
 import type { EtcdKeyBuilder, ParsedKey } from '../records/keys.ts';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
@@ -58,8 +59,11 @@ export function trialWrites(
       );
       return put(keys.unit(timer.name), stopped);
     });
+  // The trial encrypts like production, but must not call production's machines.
+  const encryption = snapshot.encryption && { ...snapshot.encryption, peers: [] };
   return [
     ...storedKeys.filter((key) => !stays(keys.path(key))).map((key) => remove(key)),
     ...stops,
+    ...(encryption ? [put(keys.encryption, encodeEncryption(encryption, newNonce()))] : []),
   ];
 }

@@ -40,6 +40,7 @@ import {
   readDesiredState,
   readOnceJobRun,
 } from './run-codec.ts';
+import { tunnelReportFields } from './encryption-codec.ts';
 import * as field from './fields.ts';
 import { readPackageReport } from './package-codec.ts';
 import { namedCodec, pickFields, singletonCodec } from './table-codec.ts';
@@ -268,6 +269,7 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   addresses: field.optional(field.texts),
   hasFirewall: field.trueOrAbsent,
   firewallProblem: field.optional(field.text),
+  tunnel: field.optional(field.object(tunnelReportFields)),
   ufwClosedPorts: field.optional(
     field.objects<UfwClosedPort>({ port: field.count, exceptFrom: field.texts }),
   ),

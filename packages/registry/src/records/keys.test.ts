@@ -35,6 +35,7 @@ test.each([
     { type: 'copy', machine: 'm1', digest: 'ab' },
   ],
   ['a host', keys.route('a.test'), '/muster/route/a.test', { type: 'route', host: 'a.test' }],
+  ['the settings of encryption', keys.encryption, '/muster/encryption', { type: 'encryption' }],
   ['the settings of the firewall', keys.firewall, '/muster/firewall', { type: 'firewall' }],
   ['the account at a CA', keys.acme, '/muster/acme', { type: 'acme' }],
   ['the settings of notifications', keys.notify, '/muster/notify', { type: 'notify' }],

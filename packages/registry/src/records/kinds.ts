@@ -7,6 +7,7 @@ import { parseBackupStorage } from './backup-storage-codec.ts';
 import * as codec from './codec.ts';
 import { parseDataOperation } from './data-operation-codec.ts';
 import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
+import { parseEncryption } from './encryption-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
@@ -41,6 +42,7 @@ export const recordKinds = {
   brake: singletonRecordKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
   policy: singletonRecordKind('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
   firewall: singletonRecordKind('firewall', codec.parseFirewall, { field: 'firewall' }),
+  encryption: singletonRecordKind('encryption', parseEncryption, { field: 'encryption' }),
   rebalance: singletonRecordKind('rebalance', parseRebalance, { field: 'rebalance', hasEvents }),
   moves: singletonRecordKind('moves', parseRequestedMoves, { field: 'moves' }),
   lastClaim: singletonRecordKind('last-claim', asText, {}),

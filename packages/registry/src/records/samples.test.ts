@@ -10,6 +10,7 @@ import type { RecordKind, RecordOf } from './kind.ts';
 import { recordKinds } from './kinds.ts';
 import type { RecordKindName, RecordKinds } from './kinds.ts';
 import { encodeLeader, encodeFirewall } from './codec.ts';
+import { encodeEncryption } from './encryption-codec.ts';
 import { encodeLimits, encodeProject, encodeProjectRevision } from './project-codec.ts';
 import { encodeMaintenance, encodeServerTurn, encodeUpdateGroup } from './maintenance-codec.ts';
 import { encodeRequestedMoves, encodeRebalance } from './move-codec.ts';
@@ -85,6 +86,7 @@ const encoders: {
   copy: () => '{}',
   route: encodeRouteHost,
   firewall: encodeFirewall,
+  encryption: encodeEncryption,
   acme: encodeAcmeAccount,
   notify: encodeNotify,
   notified: encodeNotified,

@@ -102,6 +102,7 @@ export class PlacedCluster {
       history: units.history,
       projects: units.projects,
       policy: {
+        writeEncryption: (settings, expect) => units.policy.writeEncryption(settings, expect),
         writeFirewall: (settings, expect) => units.policy.writeFirewall(settings, expect),
         write: async (policy, expect) => {
           await this.beforeWrite();

@@ -40,6 +40,8 @@ export function watchSharedRecords(context: WatchContext) {
     packageUpdates: common.add('packages'),
     /** Holds at most one record, with the name `firewall`. */
     firewall: common.add('firewall'),
+    /** Holds at most one record, with the name `encryption`. */
+    encryption: common.add('encryption'),
     routes: entry.add('route'),
     acme: entry.add('acme'),
   };

@@ -50,6 +50,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     acme: null,
     notify: null,
     firewall: null,
+    encryption: null,
     notified: null,
     backupStorage: null,
     serverTurn: null,

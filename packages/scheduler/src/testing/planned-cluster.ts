@@ -273,6 +273,7 @@ export class PlannedCluster {
       acme: null,
       notify: null,
       firewall: null,
+      encryption: null,
       notified: null,
       backupStorage: null,
       serverTurn: this.serverTurn,

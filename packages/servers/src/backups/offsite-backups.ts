@@ -69,11 +69,17 @@ export class OffsiteBackups {
     await this.#record(storage, outcome);
   }
 
-  async #versionOf({ restore, notify, policy, firewall }: ClusterSnapshot): Promise<string> {
+  async #versionOf({
+    restore,
+    notify,
+    policy,
+    firewall,
+    encryption,
+  }: ClusterSnapshot): Promise<string> {
     const { version } = await this.#options.admin.importantRecordsVersion();
     return [
       version,
-      ...[restore, notify, policy, firewall].map((each) => each?.modRevision),
+      ...[restore, notify, policy, firewall, encryption].map((each) => each?.modRevision),
     ].join();
   }
 

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { messageOf } from '@muster/core';
+import { messageOf, tunnelPackages } from '@muster/core';
 import { exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
 import { isDebianPackageName } from '../../args/package-names.ts';
 import { addTrialOptions, trialProjects } from '../../args/trial-options.ts';
@@ -76,7 +76,10 @@ async function runSetup(
   const trial = trialProjects(options);
   const storage = options.restore === undefined ? null : await readResticEnv(options.restore);
   if (trial !== null && storage === null) throw new UsageError('--trial needs --restore');
-  const needed = (storage ?? settings.backup)?.packages ?? [];
+  const needed = [
+    ...((storage ?? settings.backup)?.packages ?? []),
+    ...(settings.encrypts ? tunnelPackages : []),
+  ];
   const install = [...new Set([...(options.install ?? []), ...needed])];
   const scratch = mkdtempSync(join(tmpdir(), 'muster-'));
   const socket = (i: number) => (process.platform === 'win32' ? null : join(scratch, `${i}`));

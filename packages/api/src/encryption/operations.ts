@@ -1,0 +1,87 @@
+import { ConflictError, machinesBehindEncryption, shortList, tunnelFailures } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
+import type { EncryptionBody } from '@muster/protocol';
+import { encryptionPatch, encryptionResponse } from '@muster/protocol/schemas/encryption-schemas';
+import { assertFeatureSupported } from '../http/assert-supported.ts';
+import { writeContextOf } from '../http/context.ts';
+import type { WriteContext } from '../http/context.ts';
+import { HttpError } from '../http/http-error.ts';
+import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { snapshotGetOperation } from '../lists/list-handlers.ts';
+import { renderAbsentWithHostnames } from '../render/absent-machines.ts';
+import { readValidJson } from '../v1/check-body.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
+
+export const encryptionOperations: OperationsByPath = {
+  '/v1/encryption': {
+    GET: snapshotGetOperation(
+      'Returns whether the traffic between machines is encrypted, and the progress of a switch.',
+      encryptionResponse,
+      renderEncryption,
+    ),
+    PATCH: {
+      summary: 'Begins to turn encryption on or off. The leader completes that, or refuses it.',
+      body: encryptionPatch,
+      responses: { 200: encryptionResponse },
+      errors: ['conflict', 'older-version', 'no-authority', 'store-full'],
+      handle: async (exchange, context) => {
+        const { isOn } = await readValidJson(exchange, encryptionPatch);
+        if (context.access === undefined) {
+          const message = 'this cluster was not made by "musterctl init", so it has no encryption';
+          throw new HttpError(409, 'no-authority', message);
+        }
+        return writeEncryption(writeContextOf(exchange, context), isOn);
+      },
+    },
+  },
+};
+
+function renderEncryption(snapshot: ClusterSnapshot): EncryptionBody {
+  const { isOn = null, stage = 'off', origin = null, refusal = [] } = snapshot.encryption ?? {};
+  const direction = isOn ? 'on' : 'off';
+  return {
+    revision: snapshot.revision,
+    isOn,
+    state: stage === (isOn ? 'require' : 'off') ? direction : `turning-${direction}`,
+    stage,
+    origin,
+    refusal,
+    waitingFor: machinesBehindEncryption(snapshot)
+      .filter(({ awaySince }) => awaySince === null)
+      .map(({ hostname }) => hostname),
+    problems: tunnelFailures(snapshot),
+  };
+}
+
+async function writeEncryption(writer: WriteContext, isOn: boolean): Promise<EncryptionBody> {
+  const message = 'encryption is being changed by others, try again';
+  const revision = await retryWithSnapshot(writer, message, async (snapshot) => {
+    const before = snapshot.encryption;
+    if (isOn && before?.isOn) return snapshot.revision;
+    if (isOn || before === null) assertFeatureSupported(snapshot, 'encryption');
+    if (isOn) assertAllCanBeProbed(snapshot);
+    const { stage = 'off', peers = [], modRevision = 0 } = before ?? {};
+    const settings = {
+      isOn,
+      chosenAt: snapshot.revision,
+      stage: isOn && stage === 'off' ? 'accept' : stage,
+      peers,
+      origin: writer.origin,
+    };
+    const written = await writer.units.policy.writeEncryption(settings, modRevision);
+    return written.type === 'written' ? written.revision : null;
+  });
+  const view = await writer.units.cluster();
+  return renderEncryption(await view.atLeast(revision, viewCatchUpTimeoutMs));
+}
+
+/** A machine without musterd may still run units, which would go on in clear text. */
+function assertAllCanBeProbed(snapshot: ClusterSnapshot): void {
+  const absent = renderAbsentWithHostnames(snapshot).filter(({ loss }) => !loss?.isForgotten);
+  const away = [...snapshot.machines.values()].filter(({ awaySince }) => awaySince !== null);
+  const names = [...absent, ...away].map(({ id, hostname }) => hostname ?? id);
+  if (names.length === 0) return;
+  throw new ConflictError(
+    `encryption needs all machines, but musterd does not answer on ${shortList(names)}: start it there, or give a lost machine up with "musterctl machine forget"`,
+  );
+}

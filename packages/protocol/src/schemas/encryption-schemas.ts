@@ -1,0 +1,20 @@
+import * as Type from '@sinclair/typebox';
+import { tunnelStages } from '@muster/core';
+import { origin, snapshotResponse } from './common-responses.ts';
+import { enumOf, nullable, strictObject, stringList } from './schema.ts';
+
+export const encryptionPatch = strictObject({
+  isOn: Type.Boolean({ description: 'Sends the traffic between machines through WireGuard.' }),
+});
+
+export const encryptionResponse = snapshotResponse('Encryption', {
+  isOn: nullable(Type.Boolean(), { description: 'null: nobody has chosen, so it is off.' }),
+  state: enumOf(['off', 'turning-on', 'on', 'turning-off']),
+  stage: enumOf(tunnelStages, {
+    description: 'Machines first accept the tunnel, then send through it, and then require it.',
+  }),
+  origin: nullable(origin),
+  refusal: stringList('Why the leader has taken back the last request to turn it on.'),
+  waitingFor: stringList('The host names of the running machines that are not in the stage yet.'),
+  problems: stringList('The machines whose tunnel fails, and the pairs that are cut off.'),
+});

@@ -1,0 +1,101 @@
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isEncrypting, predatesEncryption, snapshotOrNull, tunnelStages } from '@muster/core';
+import type { EncryptionSettings, JsonFields, Revision, WatchedRecords } from '@muster/core';
+import { recordFile } from '@muster/host';
+import type { StateFile } from '@muster/host';
+
+export type TunnelPolicy = Omit<EncryptionSettings, 'origin' | 'refusal'>;
+
+export interface TunnelSourceOptions {
+  readonly settings: WatchedRecords<TunnelPolicy>;
+  /** Returns false while etcd may have the records of a backup, as during the hold after a restore. */
+  readonly isStoreCurrent: () => boolean;
+  readonly storeRevision: () => Revision | null;
+  readonly stateDirectory: string;
+}
+
+const noTunnel: TunnelPolicy = {
+  isOn: false,
+  chosenAt: 0,
+  stage: 'off',
+  peers: [],
+  modRevision: 0,
+};
+
+/** Derives the policy from etcd, and keeps it in `tunnel.json` for a boot without etcd. */
+export class TunnelPolicySource {
+  readonly #options: TunnelSourceOptions;
+  readonly #file: StateFile<TunnelPolicy>;
+  /** The last known policy. It is undefined before `load`, and null if the file is damaged. */
+  #policy: TunnelPolicy | null | undefined;
+  #savedText = '';
+
+  constructor(options: TunnelSourceOptions) {
+    this.#options = options;
+    this.#file = recordFile(join(options.stateDirectory, 'tunnel.json'), parsePolicy);
+  }
+
+  async load(): Promise<void> {
+    if (this.#policy !== undefined) return;
+    this.#policy = await this.#file.load().then(
+      (saved) => saved ?? noTunnel,
+      () => null,
+    );
+    this.#savedText = JSON.stringify(this.#policy);
+  }
+
+  hasReadStore(): boolean {
+    return snapshotOrNull(this.#options.settings) !== null;
+  }
+
+  /** Returns null if neither etcd nor the file tells the policy. */
+  read(): TunnelPolicy | null {
+    const before = this.#policy;
+    if (before === undefined) return null;
+    const snapshot = snapshotOrNull(this.#options.settings);
+    if (snapshot === null || snapshot.unreadable.length > 0) return before;
+    const stored = snapshot.records.get('encryption') ?? null;
+    if (before !== null && this.#outranks(before, stored)) return before;
+    if (stored === null || stored.stage === 'off') return (this.#policy = noTunnel);
+    const { isOn, chosenAt, stage, modRevision } = stored;
+    const peers = [...stored.peers, ...this.#peersMissingInBackup(stored)];
+    return (this.#policy = { isOn, chosenAt, stage, peers, modRevision });
+  }
+
+  async save(policy: TunnelPolicy): Promise<void> {
+    const text = JSON.stringify(policy);
+    if (text === this.#savedText) return;
+    await (policy.stage === 'off' ? rm(this.#file.path, { force: true }) : this.#file.save(policy));
+    this.#savedText = text;
+  }
+
+  /** Only a later choice ends encryption. A missing record or that of a backup does not. */
+  #outranks(own: TunnelPolicy, stored: TunnelPolicy | null): boolean {
+    if (!isEncrypting(own)) return false;
+    // After --accept-store the revisions may have begun anew, and then they order nothing.
+    const isOtherStore = (this.#options.storeRevision() ?? Infinity) < own.chosenAt;
+    return isOtherStore ? stored === null : predatesEncryption(stored, own.chosenAt);
+  }
+
+  /** Machines that have joined since a backup keep running their units during the hold. */
+  #peersMissingInBackup(stored: TunnelPolicy): TunnelPolicy['peers'] {
+    if (this.#options.isStoreCurrent()) return [];
+    const taken = new Set(stored.peers.flatMap((peer) => Object.values(peer)));
+    return (this.#policy?.peers ?? []).filter((peer) =>
+      Object.values(peer).every((value) => !taken.has(value)),
+    );
+  }
+}
+
+const parsePolicy = (f: JsonFields): TunnelPolicy => ({
+  isOn: f.flag('isOn'),
+  chosenAt: f.count('chosenAt'),
+  stage: f.oneOf('stage', tunnelStages),
+  peers: f.objects('peers').map((peer) => ({
+    machine: peer.text('machine'),
+    address: peer.text('address'),
+    publicKey: peer.text('publicKey'),
+  })),
+  modRevision: f.count('modRevision'),
+});

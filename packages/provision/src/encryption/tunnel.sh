@@ -1,0 +1,275 @@
+# shellcheck shell=bash
+# Manages the WireGuard tunnel between the cluster's addresses. Each step can be repeated.
+#   check       fails if this machine lacks something that the tunnel needs
+#   apply STAGE OWN_ADDRESS KEY_FILE containers|no-containers
+#               reads a line "ADDRESS PUBLIC_KEY" for each peer, and then prints what describe does
+#   describe    prints the kernel's state, so that changes by others can be noticed
+#   remove
+set -euo pipefail
+export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
+
+readonly device=muster0 port=7453 peer_table=7453 probe_table=7454
+readonly filter_table='table inet muster-tunnel' service=muster-tunnel.service
+# This mark is on the answers of containers that were asked at another address than the cluster's.
+readonly outside_mark=0x100000
+# systemd-networkd removes all foreign rules and routes, except those of this protocol.
+readonly protocol='protocol kernel'
+readonly no_wireguard='the kernel has no WireGuard: install the package wireguard-go'
+
+fail() {
+  echo "$1" >&2
+  exit 1
+}
+
+has() {
+  command -v "$1" >/dev/null
+}
+
+has_device() {
+  ip link show "$device" &>/dev/null
+}
+
+check_programs() {
+  has ip || fail 'ip is missing: install the package iproute2'
+  has nft || fail 'nft is missing: install the package nftables'
+  has wg || fail 'wg is missing: install the package wireguard-tools'
+}
+
+check() {
+  check_programs
+  [[ -e /sys/module/wireguard ]] || has wireguard-go || modprobe --dry-run wireguard 2>/dev/null ||
+    fail "$no_wireguard"
+}
+
+# wireguard-go has a service of its own, which outlasts musterd at a restart and at a shutdown.
+create_device() {
+  if ip link add "$device" type wireguard 2>/dev/null; then
+    return
+  fi
+  has wireguard-go || fail "$no_wireguard"
+  systemctl stop "$service" 2>/dev/null || true
+  systemd-run --quiet --collect --unit "$service" --slice muster.slice \
+    --description "muster's encrypted tunnel" -p Type=forking -p OOMScoreAdjust=-900 \
+    -p DefaultDependencies=no -p IgnoreOnIsolate=yes -p Before=musterd.service \
+    wireguard-go "$device" 2>/dev/null || fail "wireguard-go does not start: see journalctl -u $service"
+}
+
+print_wireguard_config() {
+  local address host
+  printf '[Interface]\nPrivateKey=%s\nListenPort=%s\n' "$private_key" "$port"
+  for address in "${!peers[@]}"; do
+    host=$address
+    [[ $family == -4 ]] || host=[$address]
+    printf '[Peer]\nPublicKey=%s\nEndpoint=%s\nAllowedIPs=%s\n' "${peers[$address]}" "$host:$port" "$address"
+    # The keepalive makes a rebooted machine shake hands at once.
+    echo PersistentKeepalive=25
+  done
+}
+
+configure_device() {
+  has_device || create_device
+  # /proc/sys is read-only in some containers. If this setting matters there, the probe fails.
+  { echo 2 >"/proc/sys/net/ipv4/conf/$device/rp_filter"; } 2>/dev/null || true
+  wg syncconf "$device" <(print_wireguard_config)
+  # Even a loose rp_filter drops the packets of an interface without an address.
+  ip address replace 127.74.53.1/32 dev "$device" scope host
+  # WireGuard's default of 1420 makes large responses hang in networks with a smaller MTU.
+  ip link set "$device" mtu 1280 up
+}
+
+# Each line begins with a priority. The exceptions are added before the rules that they limit.
+print_rules() {
+  local ports number
+  echo '7459 nop'
+  echo '7454 nop'
+  # The probe takes the tunnel in every stage.
+  echo "7450 iif lo ipproto 6 sport $port dport 7450 lookup $probe_table"
+  echo "7450 iif lo ipproto 6 sport 7450 dport $port lookup $probe_table"
+  echo "7451 ipproto 17 dport $port goto 7459"
+  # A worker finds its new address by connecting a UDP socket to this port of a server.
+  echo '7451 ipproto 17 dport 7450 goto 7459'
+  for ports in 22 7450-7452; do
+    echo "7451 ipproto 6 dport $ports goto 7459"
+    # Port 22 inside a container is not the machine's ssh.
+    echo "7451 iif lo ipproto 6 sport $ports goto 7459"
+  done
+  # Answers from other addresses, such as a floating one, go back the way that the request came.
+  echo "7451 fwmark $outside_mark/$outside_mark goto 7459"
+  echo "7452 from $own goto 7454"
+  if [[ $family == -4 ]]; then
+    echo '7452 from 0.0.0.0/32 goto 7454'
+    echo '7453 iif lo goto 7459'
+  else
+    echo '7453 iif lo from ::/1 goto 7459'
+    echo '7453 iif lo from 8000::/1 goto 7459'
+  fi
+  # A rule for all protocols would break ARP under a strict rp_filter. ICMP errors quote payload.
+  for number in 6 17 132 "$icmp"; do
+    echo "7455 ipproto $number lookup $peer_table"
+  done
+}
+
+add_rules() {
+  local errors sources address
+  errors=$(print_rules | sed "s/.*/rule add pref & $protocol/" | ip "$family" -force -batch - 2>&1) || true
+  if grep -Ev '^$|File exists|^Command failed' <<<"$errors" >&2; then
+    exit 1
+  fi
+  sources=$(ip "$family" rule | sed -n 's/^7452:.from \([^ ]*\) goto 7454.*/\1/p')
+  for address in $sources; do
+    [[ $address == "$own" || $address == 0.0.0.0 ]] || ip "$family" rule del pref 7452 from "$address"
+  done
+}
+
+# ip fails for a table that has never had a route, and for a family that is turned off.
+list_routes() {
+  ip "$1" route show table "$2" 2>/dev/null || true
+}
+
+# The unreachable route takes over if the interface vanishes. It is added last and removed first,
+# so that no connection meets it during a switch.
+print_route_changes() {
+  local address
+  echo "route replace default dev $device table $probe_table $protocol"
+  for address in "${!peers[@]}"; do
+    [[ $stage != accept ]] || break
+    echo "route replace $address dev $device src $own table $peer_table metric 1 $protocol"
+    echo "route replace unreachable $address table $peer_table metric 2 $protocol"
+  done
+  list_routes "$family" "$peer_table" | sed -n 's/^unreachable //p' | print_route_removals 2
+  list_routes "$family" "$peer_table" | sed '/^unreachable /d' | print_route_removals 1
+}
+
+print_route_removals() {
+  local metric=$1 address
+  while read -r address _; do
+    if [[ $stage == accept || -z ${peers[$address]:-} ]]; then
+      echo "route del $address table $peer_table metric $metric"
+    fi
+  done
+}
+
+# Masquerading could choose another interface's address, which the peer would not accept.
+# These chains turn on connection tracking, so only machines with containers get them.
+print_container_chains() {
+  echo "chain answers {
+    type filter hook prerouting priority -152
+    ct status dnat ct direction reply $ip daddr @peers ct original $ip daddr != $own meta mark set mark | $outside_mark
+  }
+  chain source {
+    type nat hook postrouting priority 99
+    oifname $device $ip saddr != $own snat $ip to $own
+  }"
+}
+
+# A peer with an address of the other family has no tunnel, so it is cut off.
+print_clear_text_chains() {
+  local outside='{ 22, 7450-7452 }' payload='meta l4proto { 6, 17, 132 }'
+  echo "chain clear {
+    udp dport $port accept
+    tcp dport $outside accept
+    tcp sport $outside tcp flags & (syn | ack) != syn accept
+    counter drop
+  }
+  chain incoming {
+    type filter hook prerouting priority -151
+    iif != lo iifname != $device $ip saddr @peers $ip daddr $own $payload goto clear
+  }
+  chain outgoing {
+    type filter hook postrouting priority 110
+    oifname { lo, $device } accept
+    $ip daddr @peers $ip saddr $own $payload goto clear
+    $ip daddr @peers tcp flags & (syn | ack) == syn goto clear
+    $other_ip daddr @other-family $payload goto clear
+  }"
+}
+
+print_set() {
+  local name=$1 header=$2 IFS=,
+  shift 2
+  echo "set $name { typeof $header daddr; ${1:+"elements = { $* };"} }"
+}
+
+print_filter() {
+  echo "add $filter_table; delete $filter_table"
+  echo "$filter_table {"
+  print_set peers "$ip" "${!peers[@]}"
+  print_set other-family "$other_ip" "${other_family[@]}"
+  [[ $containers != containers ]] || print_container_chains
+  [[ $stage != require ]] || print_clear_text_chains
+  echo '}'
+}
+
+read_peers() {
+  local address key
+  while read -r address key; do
+    if [[ $address == *:* && $family == -6 || $address != *:* && $family == -4 ]]; then
+      peers[$address]=$key
+    else
+      other_family+=("$address")
+    fi
+  done
+}
+
+# The functions above read these variables. The filter comes first, so that a failure leaks nothing.
+apply() {
+  local stage=$1 own=$2 key_file=$3 containers=$4
+  local family=-4 ip=ip other_ip=ip6 icmp=1 other_family=() private_key changes
+  local -A peers=()
+  if [[ $own == *:* ]]; then
+    family=-6 ip=ip6 other_ip=ip icmp=58
+  fi
+  check_programs
+  read_peers
+  print_filter | nft -f -
+  private_key=$(<"$key_file")
+  configure_device
+  add_rules
+  changes=$(print_route_changes)
+  ip "$family" -force -batch - <<<"$changes"
+  describe
+}
+
+describe() {
+  local family field
+  for family in -4 -6; do
+    ip "$family" rule || true
+    list_routes "$family" "$peer_table"
+    list_routes "$family" "$probe_table"
+  done
+  ip -4 address show dev "$device" || true
+  for field in public-key listen-port allowed-ips; do
+    wg show "$device" "$field" | sort || true
+  done
+  nft --stateless "list $filter_table" || true
+} 2>/dev/null
+
+remove() {
+  local family rules
+  # A machine that cannot list the table has not been able to load it either.
+  if nft "list $filter_table" &>/dev/null; then
+    nft "delete $filter_table"
+  fi
+  has ip || return 0
+  for family in -4 -6; do
+    rules=$(ip "$family" -details rule 2>/dev/null) || continue
+    # The routes go first, because ssh and etcd would take them without their exceptions.
+    ip "$family" route flush table "$peer_table" 2>/dev/null || true
+    sed -n "s/^\(745[0-9]\):.* proto kernel.*/rule del pref \1 $protocol/p" <<<"$rules" |
+      ip "$family" -batch -
+  done
+  systemctl stop "$service" 2>/dev/null || true
+  if has_device; then
+    ip link del "$device"
+  fi
+}
+
+step=$1
+shift
+case $step in
+  check) check ;;
+  apply) apply "$@" ;;
+  describe) describe ;;
+  remove) remove ;;
+  *) fail "unknown step: $step" ;;
+esac
