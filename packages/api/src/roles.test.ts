@@ -64,6 +64,7 @@ const forReaders = [
   'GET /v1/cluster',
   'GET /v1/credentials',
   'GET /v1/credentials/{credential}/restarts',
+  'GET /v1/encryption',
   'GET /v1/firewall',
   'GET /v1/homes',
   'GET /v1/left-data',

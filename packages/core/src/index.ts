@@ -470,6 +470,24 @@ export { firewallPortsOf } from './options/public-ports.ts';
 export type { FirewallPorts } from './options/public-ports.ts';
 export { isPublicAddress, publicAddressWarning } from './model/firewall.ts';
 export type { FirewallSettings } from './model/firewall.ts';
+export {
+  isEncrypting,
+  predatesEncryption,
+  tunnelPackages,
+  tunnelPort,
+  tunnelStages,
+} from './model/encryption.ts';
+export type {
+  EncryptionSettings,
+  TunnelPeer,
+  TunnelReport,
+  TunnelStage,
+} from './model/encryption.ts';
+export {
+  machinesBehindEncryption,
+  tunnelFailures,
+  whyNoTunnelPeer,
+} from './status/encryption-problems.ts';
 export { ufwCommands } from './model/ufw.ts';
 export type { UfwClosedPort } from './model/ufw.ts';
 export { whyFirewallIsOpen } from './status/machine-problems.ts';

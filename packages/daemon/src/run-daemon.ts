@@ -11,9 +11,10 @@ import {
   createHostsFileController,
   createIsolationController,
   createBundleService,
+  createTunnelController,
   credentialFetcher,
 } from '@muster/provision';
-import type { IsolationController } from '@muster/provision';
+import type { IsolationController, TunnelController } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
@@ -41,6 +42,7 @@ import { publishMachineChanges, watchMachineProblems } from './watch-machine.ts'
 interface Services extends ApiComponents {
   readonly api: DaemonApi;
   readonly isolation: IsolationController | null;
+  readonly tunnel: TunnelController | null;
 }
 
 /**
@@ -142,7 +144,7 @@ function createServices(
     firewall,
   };
   const api: DaemonApi = createApi(context, components, explainer);
-  return { ...components, api, isolation };
+  return { ...components, api, isolation, tunnel: createTunnelController(context) };
 }
 
 function createUsageMeters(context: DaemonContext, signal: AbortSignal) {
@@ -207,6 +209,7 @@ async function runLoops(
     services.sampler.run(stop),
     services.isolation?.run(updateMachine, stop),
     services.firewall?.run(updateMachine, stop),
+    services.tunnel?.run(updateMachine, stop),
     files.run(updateMachine, stop),
     watchMachineProblems(context, { ...services, agent: agent?.agent, updateMachine }, stop),
     agent?.run(stop),

@@ -6,6 +6,7 @@ import type * as data from './schemas/data-schemas.ts';
 import type * as variables from './schemas/variable-schemas.ts';
 import type * as discovery from './schemas/discovery-schemas.ts';
 import type { errorResponse } from './schemas/error-codes.ts';
+import type * as encryption from './schemas/encryption-schemas.ts';
 import type * as firewall from './schemas/firewall-schemas.ts';
 import type * as history from './schemas/history-schemas.ts';
 import type * as limits from './schemas/limits-schemas.ts';
@@ -56,6 +57,8 @@ export { ListCache, longPollTimeoutMs, listRowKeyFunctions } from './list-change
 
 /** The JSON body of every error response under `/v1`. */
 export type ErrorBody = BodyOf<typeof errorResponse>;
+export type EncryptionBody = BodyOf<typeof encryption.encryptionResponse>;
+export type EncryptionPatch = BodyOf<typeof encryption.encryptionPatch>;
 export type FirewallBody = BodyOf<typeof firewall.firewallResponse>;
 export type FirewallPatch = BodyOf<typeof firewall.firewallPatch>;
 export type UnitWriteRequest = BodyOf<typeof requests.unitWriteRequest>;
