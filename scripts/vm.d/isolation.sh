@@ -1,4 +1,4 @@
-# The trial of network isolation, which needs Debian's own kernel and its log. It needs only m1.
+# The trial of network isolation, which needs Debian's own kernel and its log. Only its last part needs m2.
 # shellcheck shell=bash
 
 PROBE=/usr/local/bin/probe
@@ -44,12 +44,27 @@ try_isolation() {
   is_same 'all attempts of the service and its check' "$(on 1 -n "sort -u $WATCHED/watch $WATCHED/check")" refused
   on 1 -n "journalctl -k -n 1 -o cat --grep 'muster refused shut: .* DPT=8000 '" || die 'the kernel has logged no refusal'
   on 1 -n "nft list counter inet muster refused-shut | grep 'packets [1-9]'" || die 'no refusal was counted'
+  if has_worker; then try_isolation_in_tunnel; fi
   for project in shut free; do
     ctl destroy --project "$project" --yes >/dev/null
     wait_for 300 "the removal of $project" ctl limits remove "$project"
   done
   wait_for 300 'the tables to be removed' has_tables 0
   on 1 -n systemctl stop echo
+}
+
+# The kernel's WireGuard, unlike the lab's wireguard-go, sends encrypted packets in the unit's name.
+try_isolation_in_tunnel() {
+  local worker
+  worker=$(address_of 2)
+  on 2 "cat >$PROBE; chmod +x $PROBE; systemd-run -q --collect -u echo $PROBE serve 8000 8100" \
+    <"$REPO/packages/e2e/src/confinement/isolation-probe.sh"
+  ctl cluster set encryption=on
+  is_same 'the interface of the kernel' "$(on 1 -n ip -brief link show type wireguard | cut -d ' ' -f 1)" muster0
+  is_same 'a run through the tunnel to an own port' "$(verdicts shut-idle "tcp/$worker/8100")" open
+  is_same 'a run through the tunnel to foreign ports' "$(verdicts shut-idle {tcp,udp}/"$worker"/8000)" refused
+  ctl cluster set encryption=off
+  on 2 -n systemctl stop echo
 }
 
 # verdicts UNIT TARGET…: prints the distinct results of a run in the unit.

@@ -107,6 +107,17 @@ test('while the firewall is on, only a machine that can enforce it joins', async
   });
 });
 
+test('while encryption is on, only a machine that can have the tunnel joins', async () => {
+  const token = await tokenFor('worker');
+  expect(await cluster.root.setEncryption({ isOn: true })).toMatchObject({ state: 'turning-on' });
+  const joinWith = (details: Record<string, unknown>) => join(token, { machine, details });
+  await expect(joinWith({ recordVersion: 21 })).rejects.toMatchObject({ code: 'older-version' });
+  await expect(joinWith({ recordVersion: 22, encryptionProblem: 'no wg' })).rejects.toThrow(
+    "cannot enforce the cluster's encryption: no wg",
+  );
+  await joinWith({ recordVersion: 22, encryptionProblem: null });
+});
+
 describe('an older musterd', () => {
   const old = { machine, details: { recordVersion: 12 } };
   const refusal = (feature: string) => ({

@@ -4,6 +4,8 @@ import type { Lab } from '@muster/lab/lab';
 /** A packet socket in the lab's switch sees the frames of all its ports. */
 const captureScript = `$| = 1;
   socket(S, 17, 3, 0x0300) or die;
+  # SO_RCVBUFFORCE keeps a busy computer from losing frames.
+  setsockopt(S, 1, 33, 64 << 20) or die;
   print "ready\\n";
   while (defined recv(S, $_, 65536, 0)) {
     print "$1\\n" if /(secret-[a-z]+)\\./ && !$seen{$1}++;

@@ -1,4 +1,4 @@
-// lab: 90 s
+// lab: 110 s
 // needs: root:podman deb curl
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '@muster/lab/cluster';
@@ -6,6 +6,7 @@ import { portsOpenToOutsider } from '@muster/lab/fixtures/outsider';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, longLease, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
+import { secretsOnLink, tunnelTraces } from './capture.ts';
 
 jest.setTimeout(400_000);
 
@@ -85,6 +86,39 @@ test('turning it on lists the ports, and then closes them to outsiders only', as
     await lab.sh(1, `podman exec systemd-box /bin/busybox wget -T 20 -qO- http://${address}:8001/`),
   ).toBe('page');
   expect(await admin('plan --project app /root/app')).not.toContain('public address');
+});
+
+test('an outsider can hold only 64 connections to etcd, and a member more', async () => {
+  // Only an attempt that is expected to fail has a short timeout.
+  const hold = (lastTimeout: number): string =>
+    `for (1 .. 65) { push @held, IO::Socket::INET->new(PeerAddr => "${cluster.at(1).address}:7451", LocalAddr => $ARGV[0], Timeout => $_ < 65 ? 60 : ${lastTimeout}) || last } print 0 + @held`;
+  const outsider = cluster.at(1).address.replace(/\d+$/, '249');
+  await lab.net('ip', 'address', 'add', `${outsider}/24`, 'dev', 'br0');
+  expect(await lab.net('perl', '-MIO::Socket::INET', '-e', hold(2), outsider)).toBe('64');
+  expect(await lab.sh(2, `perl -MIO::Socket::INET -e '${hold(60)}' 0.0.0.0`)).toBe('65');
+});
+
+test('encryption hides the traffic of services and containers, and off leaves nothing behind', async () => {
+  const [server, worker] = [cluster.at(1).address, cluster.at(2).address];
+  const get = '/bin/busybox wget -T 60 -qO-';
+  await lab.sh(2, `mkdir /root/www; echo page >/root/www/index.html; systemd-run ${httpd('8005')}`);
+  await untilText(() => fromWorker(worker, 8005), 'page');
+  const talk = async (): Promise<void> => {
+    await lab.sh(
+      2,
+      `${get} http://${server}:8001/?secret-service. && ${get} http://${server}:8003/?secret-inbound.`,
+    );
+    await lab.sh(1, `podman exec systemd-box ${get} http://${worker}:8005/?secret-outbound.`);
+  };
+  expect(await admin('cluster set encryption=on')).toContain('encryption=on (set by');
+  expect(await secretsOnLink(lab, talk)).toEqual([]);
+  await admin('cluster set encryption=off');
+  for (const machine of [1, 2]) expect(await lab.sh(machine, tunnelTraces)).toBe('');
+  expect(await secretsOnLink(lab, talk)).toEqual([
+    'secret-inbound',
+    'secret-outbound',
+    'secret-service',
+  ]);
 });
 
 test('a new port is closed before its unit starts', async () => {
