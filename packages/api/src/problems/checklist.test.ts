@@ -19,7 +19,12 @@ const patch = (path: string, body: object) => made.api.request('PATCH', path, { 
 test('a new cluster lacks several things, and none of them is a problem', async () => {
   expect(await read()).toMatchObject({
     total: 0,
-    notSetUp: [{ code: 'alerts' }, { code: 'backups' }, { code: 'firewall' }],
+    notSetUp: [
+      { code: 'alerts' },
+      { code: 'backups' },
+      { code: 'firewall' },
+      { code: 'encryption' },
+    ],
   });
 });
 
@@ -69,7 +74,7 @@ test('items are dismissed by their codes, until the list is emptied', async () =
   expect((await patch('/v1/cluster', { dismiss: ['alert'] })).status).toBe(400);
   expect(await dismissedAfter({ dismiss: ['alerts'] })).toEqual(['alerts']);
   expect(await dismissedAfter({ placement: 'pack' })).toEqual(['alerts']);
-  expect(await dismissedAfter({ dismiss: ['all'] })).toHaveLength(3);
+  expect(await dismissedAfter({ dismiss: ['all'] })).toHaveLength(4);
   expect(await dismissedAfter({ dismiss: [] })).toEqual([]);
 });
 

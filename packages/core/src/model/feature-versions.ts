@@ -34,6 +34,7 @@ const firstVersions = {
   packageChoices: 22,
   packageRollback: 22,
   firewall: 18,
+  encryption: 22,
   routeReuse: 19,
   postReuse: 22,
   errorLimit: 19,
