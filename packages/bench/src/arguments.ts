@@ -22,6 +22,7 @@ const ownCases = [
   'route-outage',
   'routes',
   'runs',
+  'samples',
   'sync',
 ] as const;
 const cases = [...sharedCases, ...ownCases, 'nomad' as const].toSorted();

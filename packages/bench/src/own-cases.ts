@@ -14,6 +14,7 @@ import { nameOutageRows, nameRows } from './names.ts';
 import { step } from './progress.ts';
 import type { AddRows } from './row.ts';
 import { runRows } from './runs.ts';
+import { sampleRows } from './samples/sample-rows.ts';
 import { setupRows } from './setup.ts';
 import { packagedNode } from './shape.ts';
 import { syncRows } from './sync.ts';
@@ -55,6 +56,7 @@ const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => 
   'route-outage': routeOutageRows,
   routes: (lab, add, { isQuick }) => throughputRows(lab, add, isQuick ? 1 : 3),
   runs: runRows,
+  samples: sampleRows,
   sync: syncRows,
 };
 

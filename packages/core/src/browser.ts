@@ -14,6 +14,7 @@ export { realTimer } from './runtime/timeout.ts';
 export { conditionOf } from './status/condition.ts';
 export { healthCheckNote, explainFailure, needsAttention } from './status/failure-phrases.ts';
 export { concernsProject } from './status/project-problems.ts';
+export { describeUndo } from './updates/package-undo.ts';
 export { shortList } from './text/first-few.ts';
 export { formatBytes } from './text/quantities.ts';
 export { parseUnitName, templateOrName } from './unit-file/unit-name.ts';

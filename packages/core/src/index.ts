@@ -651,12 +651,12 @@ export type { DiskImage } from './options/disk-max.ts';
 export {
   backedUpDirectories,
   backupSecretOf,
-  backupUnitsOf,
   dataRestoreHelperPrefix,
   dataScriptDirectory,
   generateBackupUnits,
   unitsWithBackup,
 } from './data/backup-job.ts';
+export { backupUnitsOf } from './data/backup-names.ts';
 export { backupGroupsOf, isBeingRestored, unitsNeededForRestores } from './data/backup-groups.ts';
 export { isSameBackupGroup } from './model/backup-group.ts';
 export type { AwaitedData, BackupGroup, UncheckedStart } from './model/backup-group.ts';

@@ -92,7 +92,10 @@ test('the machines have their own samples, and know their last update', async ()
   await seesLater('.history', /CPU, up to (?!0%)/);
   await go(page, `#/machine/${(await lab.machine(2)).id}`);
   await sees(page, '.history', /CPU, up to .*Memory, up to .*Disk \/, up to/);
-  await lab.sh(2, `date -d '-75 hours' '+%F %T upgrade a:all 1 2' >>/var/log/dpkg.log`);
+  await lab.sh(
+    2,
+    `date -d '-75 hours' "+%F %T upgrade dpkg:all 1 $(dpkg-query -W dpkg | cut -f2)" >>/var/log/dpkg.log`,
+  );
   await go(page, '#/cluster');
   await sees(page, '.systems', /Debian GNU\/Linux 13.*last update: 3 days ago/);
 });

@@ -256,7 +256,7 @@ test('the cluster shows its precautions, certificates and idle updates', async (
   const routed = new RoutedCluster(cluster);
   routed.serveShop();
   await page.keyboard.press('5');
-  await sees(page, '.precautions', /no storage is set.*Alerts off.*Firewall off/);
+  await sees(page, '.precautions', /no storage is set.*Alerts off.*Firewall off.*Encryption off/);
   await sees(page, '.systems', /ams-01 .*12.8.*not known.*automatic updates are off/);
   await sees(page, '.certificates', `${shop} acme, 89 days left`);
   expect(await page.locator('.precautions .up, .systems .up').count()).toBe(0);
@@ -270,7 +270,7 @@ test('the cluster shows its precautions, certificates and idle updates', async (
   await cluster.api.cluster.units.policy.writeFirewall(firewall, 0);
   const plan = [{ name: 'libssl3', from: '3.0.1', to: '3.0.2', isSecurity: true } as const];
   const packages = { frozenAt: Date.now(), state: 'ready', plan, keptBack: ['podman'] } as const;
-  cluster.setMachine(1, { system: { ...system, packages }, hasFirewall: true });
+  cluster.setMachine(1, { system: { ...system, packages } });
   await routed.snapshot();
   expect((await page.reload())?.headers()['content-encoding']).toBe('br');
   await page.getByText('1 pending package, 1 for security').click();

@@ -21,7 +21,7 @@ import {
 } from '../../../trust/src/certificates.ts';
 import { sharedMachineTlsName } from '../../../trust/src/names.ts';
 import type { EtcdAccessHooks } from '../http/cluster-access.ts';
-import type { ServerHealthSource } from '../http/context.ts';
+import type { ApiContext, ServerHealthSource } from '../http/context.ts';
 import { createPeers } from '../http/peers.ts';
 import type { TlsMaterial } from '../http/peers.ts';
 import { createApiServer } from '../server.ts';
@@ -106,7 +106,7 @@ export class TrustedCluster {
     machineId: string,
     role: MachineRole | null,
     tls: TlsMaterial,
-    more: { readonly servers?: ServerHealthSource } = {},
+    more: { readonly servers?: ServerHealthSource } & Pick<ApiContext, 'readDetails'> = {},
   ): Promise<Served> {
     const { hooks, registry } = this;
     const access = {

@@ -89,7 +89,12 @@ async function machineDetails(exchange: HttpExchange, context: ApiContext) {
   const question = { path: '/v1/local/details', schema: schemas.localDetailsResponse, local };
   const chosen = await machineInPath(exchange, context);
   const { answers, missing } = await pollMachines([chosen], question, context, exchange.signal);
-  return { details: answers[0]?.answer ?? null, missing };
+  const details = answers[0]?.answer ?? null;
+  const { project } = exchange.caller;
+  if (details === null || project === undefined) return { details, missing };
+  const { units } = (await context.units.cluster()).snapshot();
+  const backups = details.backups.filter(({ unit }) => units.get(unit)?.project?.name === project);
+  return { details: { ...details, backups }, missing };
 }
 
 async function localDetails({ readDetails }: ApiContext) {

@@ -1,5 +1,5 @@
 import type { UsageHistorySource, UsageSeries } from '@muster/core';
-import { ApiFixture } from '../testing/fixture.ts';
+import { ApiFixture, requestAt } from '../testing/fixture.ts';
 import { firstId, statusAt, TrustedCluster } from '../testing/trusted-cluster.ts';
 
 jest.setTimeout(30_000);
@@ -51,7 +51,7 @@ test('a project has the sum of all machines, also of those that it has left', as
   }
 });
 
-test('a deployer gets only the history of its own project', async () => {
+test('a deployer gets only the history and backups of its own project', async () => {
   const cluster = await TrustedCluster.open();
   try {
     await cluster.confine('shop');
@@ -62,6 +62,18 @@ test('a deployer gets only the history of its own project', async () => {
       (path) => statusAt(`${cluster.first.url}/v1/${path}/use-history`, tls),
     );
     expect(await Promise.all(statuses)).toEqual([200, 403, 403, 403]);
+
+    const backups = [{ unit: 'wiki.service', bytes: 1, verifiedAt: null }];
+    const readDetails = async () => ({ system: null, upgradedAt: null, backups });
+    const { socket } = await cluster.serve(firstId, 'server', cluster.first.tls, { readDetails });
+    const backupsWith = async (headers: Record<string, string>) => {
+      const { text } = await requestAt(socket, 'GET', `/v1/machines/${firstId}/details`, {
+        headers,
+      });
+      return JSON.parse(text).details.backups;
+    };
+    expect(await backupsWith({})).toEqual(backups);
+    expect(await backupsWith({ 'Muster-Deployer': 'shop' })).toEqual([]);
   } finally {
     await cluster.close();
   }

@@ -1,4 +1,5 @@
-import { backupSecretOf, backupUnitsOf, unitsWithBackup } from '../data/backup-job.ts';
+import { backupSecretOf, unitsWithBackup } from '../data/backup-job.ts';
+import { backupUnitsOf } from '../data/backup-names.ts';
 import { isGeneratedBackupSecret } from '../data/backup-secret.ts';
 import { currentFactsOf, currentFileOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';

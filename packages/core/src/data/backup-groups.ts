@@ -3,7 +3,8 @@ import type { BackupGroup } from '../model/backup-group.ts';
 import type { ProjectRevision } from '../model/project.ts';
 import { diskImageOf } from '../options/disk-max.ts';
 import { isNamedByMachineOf } from '../options/machine-of.ts';
-import { backedUpDirectories, backupUnitsOf, unitsWithBackup } from './backup-job.ts';
+import { backedUpDirectories, unitsWithBackup } from './backup-job.ts';
+import { backupUnitsOf } from './backup-names.ts';
 import { currentFactsOf, currentFileOf, unitsTiedTo } from './directories.ts';
 
 type Files = Pick<ClusterSnapshot, 'files'>;

@@ -21,8 +21,6 @@ export const dataScriptDirectory = '/run/muster-data';
 /** The name of the unit in which `musterctl data restore` runs its steps begins so. */
 export const dataRestoreHelperPrefix = 'data-restore-';
 
-export { backupUnitsOf };
-
 export function backupSecretOf(project: string): string {
   return `${project}-backup.env`;
 }

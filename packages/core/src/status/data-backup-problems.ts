@@ -1,4 +1,5 @@
-import { backupUnitsOf, unitsWithBackup } from '../data/backup-job.ts';
+import { unitsWithBackup } from '../data/backup-job.ts';
+import { backupUnitsOf } from '../data/backup-names.ts';
 import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { UnitState } from '../model/unit-state.ts';

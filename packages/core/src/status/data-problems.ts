@@ -1,9 +1,5 @@
-import {
-  backupSecretOf,
-  backupUnitsOf,
-  dataRestoreHelperPrefix,
-  unitsWithBackup,
-} from '../data/backup-job.ts';
+import { backupSecretOf, dataRestoreHelperPrefix, unitsWithBackup } from '../data/backup-job.ts';
+import { backupUnitsOf } from '../data/backup-names.ts';
 import { currentFileOf } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { diskImageOf, unreservedImageBytes } from '../options/disk-max.ts';

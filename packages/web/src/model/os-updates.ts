@@ -1,4 +1,4 @@
-import { shortList } from '@muster/core/browser';
+import { describeUndo, shortList } from '@muster/core/browser';
 import type { ClusterResponses, Machine } from './cluster.ts';
 import type { DisplayStatus } from './status.ts';
 import { formatAgo, joinWithDots, pluralize } from './text.ts';
@@ -6,18 +6,27 @@ import { formatAgo, joinWithDots, pluralize } from './text.ts';
 type Updates = ClusterResponses['updates'];
 type Row = Updates['machines'][number];
 
+/** A group with a weekly window has looked for updates within this time. */
+const maxCheckAgeMs = 8 * 86_400_000;
+
 /** Describes the OS updates of one machine, also while none is in progress. */
-export function machineUpdates({ id, update, presence }: Machine, updates: Updates) {
+export function machineUpdates(
+  { id, update, presence }: Pick<Machine, 'id' | 'update' | 'presence'>,
+  updates: Updates,
+) {
   const group = updates.groups.find(({ name }) => name === update?.group);
   const rollout = updates.packageRollouts?.find((each) => each.group === update?.group);
   const { state, changes = [], keptBack = [], error, sourceError } = update?.packages ?? {};
   const pending = state === 'installed' || state === 'booted' ? [] : changes;
   const skipped = (rollout?.skipped ?? []).map(({ source, version }) => `${source} ${version}`);
-  const problem =
-    update?.problem ?? error ?? (rollout?.canary?.machine === id ? rollout.canary.failure : null);
+  const undo = rollout?.canary?.undos?.find(({ machine }) => machine === id);
+  const failure = rollout?.canary?.machine === id ? rollout.canary.failure : null;
+  const problem = update?.problem ?? (undo?.stage === 'done' ? null : (error ?? failure));
   const isChecked = state !== undefined && state !== 'unavailable' && state !== 'downloading';
   const isCurrent = isChecked && pending.length === 0 && update?.state === 'updated';
-  let status: DisplayStatus = isCurrent && !sourceError && !group?.paused ? 'up' : 'pending';
+  const isOld = Date.now() - (rollout?.frozenAt ?? 0) > maxCheckAgeMs;
+  const mayLackUpdates = isOld || keptBack.length > 0 || sourceError || group?.paused || undo;
+  let status: DisplayStatus = isCurrent && !mayLackUpdates ? 'up' : 'pending';
   if (problem || presence === 'absent') status = 'failed';
   return {
     status,
@@ -27,13 +36,14 @@ export function machineUpdates({ id, update, presence }: Machine, updates: Updat
       isChecked ? pendingText(pending) : 'pending packages are not known',
       isChecked && rollout?.install === 'security' && 'only security updates',
       isChecked && rollout && `checked ${formatAgo(rollout.frozenAt)}`,
-      update?.state === 'waiting' && !problem && (update.why ?? 'waits for a reboot'),
+      update?.state === 'waiting' && !problem && !undo && (update.why ?? 'waits for a reboot'),
       update?.task === 'reboot' && update.state !== 'waiting' && update.state,
     ),
     notes: [
       skipped.length > 0 && `skipped: ${shortList(skipped, 10)}`,
       keptBack.length > 0 && `left out: ${shortList(keptBack, 10)}`,
       sourceError,
+      undo && describeUndo(undo),
     ].filter((note) => typeof note === 'string'),
     window: update === null ? presence : windowText(group),
   };

@@ -4,6 +4,7 @@ import type {
   BackupStorageBody,
   ClusterProblemsBody,
   DataBackupsBody,
+  EncryptionBody,
   FirewallBody,
 } from '@muster/protocol';
 import type { DisplayStatus } from './status.ts';
@@ -24,10 +25,10 @@ const off = (command: string): Verdict => ({ status: 'pending', text: 'off', com
 
 export function backupHealth(
   { unit, lastSuccess, result, method, faults = [], omitted = [] }: DataBackup,
-  problems: ClusterProblemsBody['causes'],
+  problems: Pick<ClusterProblemsBody, 'causes' | 'total'> | null,
 ): { status: DisplayStatus; notes: string[] } {
   const own: readonly string[] = Object.values(backupUnitsOf(unit));
-  const titles = problems
+  const titles = (problems?.causes ?? [])
     .filter(({ code, units }) =>
       code === 'data-backup-overdue'
         ? units.includes(unit)
@@ -47,6 +48,8 @@ export function backupHealth(
   ].filter((note) => note !== false);
   if (titles.length > 0) return { status: 'failed', notes };
   if (result === 'running') return { status: 'changing', notes };
+  if (problems === null || problems.total > problems.causes.length)
+    return { status: 'pending', notes: [...notes, 'may be overdue'] };
   return { status: lastSuccess === null ? 'pending' : 'up', notes };
 }
 
@@ -90,4 +93,15 @@ export function judgeFirewall({ isOn, allow, machines, units }: FirewallBody): V
       allow.length > 0 && `admits ${shortList(allow)}`,
     ),
   };
+}
+
+export function judgeEncryption({ state, waitingFor, problems }: EncryptionBody): Verdict {
+  if (state === 'off' && problems.length === 0) return off('musterctl cluster set encryption=on');
+  const text = joinWithDots(
+    state.replace('-', ' '),
+    waitingFor.length > 0 && `waits for ${shortList(waitingFor)}`,
+    ...problems.slice(0, 3),
+  );
+  if (problems.length > 0) return { status: 'failed', text };
+  return { status: state === 'on' ? 'up' : 'changing', text };
 }

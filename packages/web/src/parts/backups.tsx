@@ -20,7 +20,7 @@ import { unitHref } from './url-hash.ts';
 /** Lists the units with `Backup=` of one project, or of the whole cluster. */
 export function DataBackups({ project }: { project?: string }) {
   const { value, problem } = usePolledJson<DataBackupsBody>('v1/data-backups', '', 3000);
-  const problems = usePage().cluster.answers.problems?.causes ?? [];
+  const { problems } = usePage().cluster.answers;
   const rows = (value?.backups ?? [])
     .filter((backup) => project === undefined || backup.project === project)
     .map((backup) => ({ backup, ...backupHealth(backup, problems) }));

@@ -50,10 +50,22 @@ export function usePolledJson<T>(path: string, key: string, everyMs: number) {
   return usePolling(() => requestJson<T>(path), key, everyMs);
 }
 
+const pendingDetails = new Map<string, Promise<MachineDetailsBody>>();
+
+/** Rows share a request, so that one silent machine cannot take all of the browser's connections. */
+function requestDetails(id: string): Promise<MachineDetailsBody> {
+  const request =
+    pendingDetails.get(id) ??
+    requestJson<MachineDetailsBody>(`v1/machines/${id}/details`).finally(() =>
+      pendingDetails.delete(id),
+    );
+  pendingDetails.set(id, request);
+  return request;
+}
+
 /** Asks a machine for the facts that are not in etcd, and again when `key` changes. */
 export function useMachineDetails(id: string | undefined, key: string) {
-  const read = async () =>
-    id ? requestJson<MachineDetailsBody>(`v1/machines/${id}/details`) : null;
+  const read = async () => (id ? requestDetails(id) : null);
   const { value, problem } = usePolling(read, `${id} ${key}`, 60_000);
   const why = value?.missing[0]?.why;
   return { details: value?.details, problem: problem ?? (why && `${id} ${why}`) };

@@ -2,7 +2,12 @@ import { groupBy } from '@muster/core/browser';
 import type { RoutesBody } from '@muster/protocol';
 import type { Machine } from '../model/cluster.ts';
 import { machineUpdates } from '../model/os-updates.ts';
-import { judgeAlerts, judgeClusterBackup, judgeFirewall } from '../model/safety.ts';
+import {
+  judgeAlerts,
+  judgeClusterBackup,
+  judgeEncryption,
+  judgeFirewall,
+} from '../model/safety.ts';
 import type { Verdict } from '../model/safety.ts';
 import { problemsFirst } from '../model/status.ts';
 import { formatAgo, joinWithDots } from '../model/text.ts';
@@ -31,6 +36,7 @@ export function ClusterView() {
         />
         <Precaution title="Alerts" path="v1/notify" judge={judgeAlerts} />
         <Precaution title="Firewall" path="v1/firewall" judge={judgeFirewall} />
+        <Precaution title="Encryption" path="v1/encryption" judge={judgeEncryption} />
       </div>
       <h2>Systems and updates</h2>
       <ShowMoreList class="rows systems" items={rows.sort(problemsFirst)} first={12}>
