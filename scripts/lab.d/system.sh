@@ -5,7 +5,8 @@
 SYSTEMS=/var/cache/muster-lab
 SYSTEM_NAMES=(trixie sid podman ha bare-bookworm bare-trixie)
 # The system `ha` is a copy of trixie with these packages, whose dependencies debootstrap cannot resolve.
-SYSTEM_HA_PACKAGES=(patroni python3-etcd postgresql keepalived restic curl iputils-arping pgbackrest)
+SYSTEM_HA_PACKAGES=(patroni python3-etcd postgresql keepalived restic curl iputils-arping pgbackrest
+  node-pg python3-psycopg podman crun netavark)
 # Roots of other recipes may belong to other checkouts. They are removed after this many unused days.
 SYSTEM_UNUSED_DAYS=14
 

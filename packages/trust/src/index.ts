@@ -18,6 +18,7 @@ export {
   serverName,
   serverUrl,
 } from './names.ts';
+export { createSelfSignedPair } from './self-signed.ts';
 export {
   assertOneRolePerName,
   createToken,

@@ -1,9 +1,8 @@
 scope: pg
 log: { format: '%(levelname)s: %(message)s' }
-restapi: { listen: '*:8008', verify_client: required }
-etcd3:
-  protocol: https
-  hosts: [1.pg-etcd.muster:8379, 2.pg-etcd.muster:8379, 3.pg-etcd.muster:8379]
+# pg-primary.service asks for the role without a key. Every change still needs the key.
+restapi: { verify_client: optional }
+etcd3: { protocol: https }
 # A primary that has lost its replicas confirms no write, so it needs no watchdog.
 watchdog: { mode: 'off' }
 bootstrap:
@@ -29,7 +28,6 @@ bootstrap:
         wal_sender_timeout: 15s
         wal_receiver_timeout: 15s
 postgresql:
-  listen: '*:8432'
   pgpass: /tmp/pgpass
   authentication:
     superuser: { username: postgres, sslmode: verify-ca }
@@ -46,4 +44,6 @@ postgresql:
     tcp_keepalives_count: 3
   pg_hba:
     - hostssl all,replication postgres all cert
+    # libpq refuses SCRAM if a proxy adds the TLS. These passwords are still stored as hashes.
+    - hostssl all /_url$ all password
     - hostssl all all all scram-sha-256

@@ -1,3 +1,4 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { setLimits } from '../limits/write-limits.ts';
 import { setCredential, undoCredential } from '../credentials/write-credential.ts';
 import { ApiFixture } from '../testing/fixture.ts';
@@ -96,6 +97,23 @@ test('lines with one name share their random text', async () => {
   expect(await valueOf('env')).not.toContain(await valueOf('key'));
 });
 
+test('a key pair covers the names of the project, and a later apply finds its certificate', async () => {
+  const pair = 'GenerateSecret=tls {keypair:admin}';
+  await apply([service('db@1', pair), service('queue', '')]);
+  await apply([service('db@1', `${pair}\nGenerateSecret=ca {certificate}`)]);
+  expect(await valueOf('ca')).not.toContain('PRIVATE');
+  const certificate = new X509Certificate((await valueOf('ca')) ?? '');
+  expect(certificate.checkPrivateKey(createPrivateKey((await valueOf('tls')) ?? ''))).toBe(true);
+  expect(certificate.subject).toMatch(/^CN=admin$/m);
+  expect(certificate.subjectAltName).toBe('DNS:db.muster, DNS:*.db.muster, DNS:queue.muster');
+});
+
+test('a pair that was set by hand has to have a certificate', async () => {
+  await set('only a key');
+  const lines = 'GenerateSecret=shop-url {keypair:a}\nGenerateSecret=ca {certificate}';
+  expect(await apply([service('db', lines)])).toContain('shop-url has no certificate');
+});
+
 test('a confined project gets only its own ports and names', async () => {
   const context = { units: fixture.cluster.units, origin, clock: new VirtualClock() };
   const ports = [{ first: 8000, last: 8009 }];
@@ -112,6 +130,8 @@ test.each([
   ['route-tls.a', 'belongs to the proxy'],
   ['one two', 'give each secret a line of its own'],
   ['a {password}', '{password} is not known'],
+  ['a {keypair:a b}', '{keypair:a b} is not known'],
+  ['a {certificate}', 'needs an earlier secret'],
   ['a {port}', 'need a service with Ports='],
   ['shop-url', 'generate different values'],
 ])('GenerateSecret=%s is refused, and nothing is generated', async (value, phrase) => {

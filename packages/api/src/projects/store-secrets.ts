@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { unitDnsNames } from '@muster/core';
 import type { ClusterSnapshot, Origin, UnitRegistry } from '@muster/core';
+import { createSelfSignedPair } from '@muster/trust';
 import { assertDeployerMayWrite } from '../credentials/write-credential.ts';
 import type { ProjectByteBudget } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
@@ -48,7 +49,7 @@ async function storeSecret(
   if (secret.isNewPort && isPortTaken(snapshot, draft, secret)) return false;
   if (budget !== undefined) assertDeployerMayWrite(snapshot, draft.project.name, name);
   if (stored !== null) assertHasPort(stored.value, secret);
-  const value = stored?.value ?? generateValue(secret);
+  const value = stored?.value ?? (await generateValue(units, draft, secret));
   budget?.spend('etcd', value.toString('base64').length);
   const written = await units.credentials.set({
     name,
@@ -80,10 +81,37 @@ function assertHasPort(value: Buffer, { name, unit, port }: PlannedSecret): void
   throw new HttpError(409, 'refused', message);
 }
 
-function generateValue({ template, unit, port }: PlannedSecret): Buffer {
-  const text = template
+async function generateValue(
+  units: UnitRegistry,
+  draft: RevisionDraft,
+  { template, unit, port, commonName, certificateFrom }: PlannedSecret,
+): Promise<Buffer> {
+  let text = template
     .replaceAll('{random}', randomBytes(32).toString('hex'))
     .replaceAll('{host}', unitDnsNames(unit)?.own ?? '')
     .replaceAll('{port}', `${port}`);
+  if (commonName !== undefined) {
+    const pair = await createSelfSignedPair(commonName, hostNamesOf(draft));
+    text = text.replaceAll(`{keypair:${commonName}}`, pair);
+  }
+  if (certificateFrom !== undefined)
+    text = text.replaceAll('{certificate}', await readCertificate(units, certificateFrom));
   return Buffer.from(text);
+}
+
+/** The wildcards cover the instances that are added later. */
+function hostNamesOf({ wanted }: RevisionDraft): string[] {
+  const names = [...wanted.units.keys()]
+    .flatMap((unit) => unitDnsNames(unit) ?? [])
+    .flatMap(({ own, group }) => (group === null ? own : [group, `*.${group}`]));
+  return [...new Set(names)];
+}
+
+/** The stored pair counts, because an earlier or a concurrent apply may have created it. */
+async function readCertificate(units: UnitRegistry, name: string): Promise<string> {
+  const pair = (await units.credentials.read(name))?.value.toString() ?? '';
+  const [found] = /-----BEGIN CERTIFICATE-----[\w\s+/=]+-----END CERTIFICATE-----/.exec(pair) ?? [];
+  if (found !== undefined) return `${found}\n`;
+  const message = `the secret ${name} has no certificate for {certificate}: add one in PEM, or remove that secret`;
+  throw new HttpError(409, 'refused', message);
 }

@@ -85,10 +85,11 @@ export const unitChangeHelp = {
 export const projectHelp = {
   new: {
     details:
-      'It needs no cluster, and prints the steps that are left before the first deploy. If "units" exists, it writes nothing. For node, django and php it also writes a .musterignore, unless there is one.',
+      'It needs no cluster, and prints the steps that are left before the first deploy. If "units" exists, it writes nothing. For node, django and php it also writes a .musterignore, unless there is one. "new postgres" writes the folder "postgres" instead.',
     examples: [
       ['new node --host shop.example.com', 'writes the units for a Node.js program'],
       ['new node --with postgres --migrate bin/migrate', 'adds a database and its migration'],
+      ['new postgres', 'writes a PostgreSQL that is replicated on three machines'],
       ['new static --project docs', 'writes the project docs, which serves the folder dist'],
     ],
   },

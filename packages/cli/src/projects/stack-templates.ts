@@ -73,16 +73,23 @@ function connectionValues({ project, databases, values }: TemplateRequest): Temp
   };
 }
 
-function fillFolder(folder: string, request: TemplateRequest): [path: string, text: string][] {
+export function templateFileMode(text: string): number {
+  return text.startsWith('#!') ? 0o777 : 0o666;
+}
+
+/** Returns the files as they are built in. Their paths begin with the folder. */
+export function readTemplateFolder(folder: string): [path: string, text: string][] {
   if (typeof MUSTER_TEMPLATES === 'undefined')
     throw new CommandFailedError('this musterctl was built without templates; use npm run build');
   const all: [path: string, text: string][] = JSON.parse(MUSTER_TEMPLATES);
-  return all
-    .filter(([path]) => path.startsWith(`${folder}/`))
-    .map(([path, text]) => {
-      const name = fillText(path.slice(folder.length + 1), request);
-      return [request.values['sticky'] ? name.replace('@', '') : name, fillText(text, request)];
-    });
+  return all.filter(([path]) => path.startsWith(`${folder}/`));
+}
+
+function fillFolder(folder: string, request: TemplateRequest): [path: string, text: string][] {
+  return readTemplateFolder(folder).map(([path, text]) => {
+    const name = fillText(path.slice(folder.length + 1), request);
+    return [request.values['sticky'] ? name.replace('@', '') : name, fillText(text, request)];
+  });
 }
 
 /** The values are inserted last, so that nothing in a user's command is replaced. */

@@ -1,5 +1,6 @@
 import type { Address } from '../model/address.ts';
 import { isDnsLabel } from '../options/network-name.ts';
+import { isIpAddress } from '../options/ports.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import { buildHostNameTable } from './name-table.ts';
 
@@ -11,9 +12,16 @@ const maxHostnameBytes = 64;
 /**
  * Returns the lines for hosts(5), without line ends and in a stable order. The first name in each
  * line is the machine's, so that a reverse lookup of the address gives the machine.
+ * @param localMachine - the id of the machine that gets the name `machine.muster`
  */
-export function hostsFileLines(addresses: Iterable<Address>): string[] {
-  const table = buildHostNameTable(addresses);
+export function hostsFileLines(addresses: Iterable<Address>, localMachine?: string): string[] {
+  const all = [...addresses];
+  // A copy that is down counts too, so that the name outlasts a restart of the machine's only unit.
+  const local = all.find(({ machine, ip }) => machine === localMachine && isIpAddress(ip));
+  const table = [
+    ...buildHostNameTable(all),
+    ...(local === undefined ? [] : [{ name: 'machine.muster', address: local }]),
+  ];
   const machines = groupBy(table, ({ address }) => `${address.ip} ${address.machine}`);
   return [...machines]
     .sort(([a], [b]) => (a < b ? -1 : 1))

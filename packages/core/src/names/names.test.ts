@@ -33,6 +33,13 @@ test.each([
   expect(shown.join(' ')).toBe(names);
 });
 
+test('machine.muster is the local machine, even while its copy is down', () => {
+  expect(hostsFileLines(['db:1', 'db:2?'].map(copy), 'm2')).toEqual([
+    '10.0.0.1 node-1.machine.muster db.muster',
+    '10.0.0.2 node-2.machine.muster machine.muster',
+  ]);
+});
+
 test('a line has the machine first, and each name once', () => {
   expect(hostsFileLines(['web@2:3', 'web@1:3', 'db:3'].map(copy))).toEqual([
     '10.0.0.3 node-3.machine.muster db.muster web.muster 1.web.muster 2.web.muster',

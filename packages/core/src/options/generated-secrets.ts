@@ -10,8 +10,12 @@ import type { UnitResources } from './resources.ts';
 /** A secret that an apply creates if it is not set. */
 export interface GeneratedSecret {
   readonly name: string;
-  /** The value, with the placeholders `{random}`, `{host}` and `{port}`. */
+  /** The value, with placeholders such as `{random}`. */
   readonly template: string;
+  /** The common name in `{keypair:NAME}`. */
+  readonly commonName?: string;
+  /** The secret from which `{certificate}` is taken. */
+  readonly certificateFrom?: string;
 }
 
 /** Reads `GenerateSecret=NAME [TEMPLATE]`. Lines with the same name are the lines of one value. */
@@ -20,10 +24,15 @@ export function generatedSecretsOf(file: UnitFile): GeneratedSecret[] {
     const [, name = '', template = '{random}'] = /^(\S+)(?:\s+(.+))?$/s.exec(line) ?? [];
     return { name, template };
   });
-  return [...groupBy(lines, ({ name }) => name)].map(([name, same]) => ({
-    name,
-    template: same.map(({ template }) => template).join('\n'),
-  }));
+  const secrets: GeneratedSecret[] = [];
+  for (const [name, same] of groupBy(lines, (line) => line.name)) {
+    const template = same.map((line) => line.template).join('\n');
+    const [, commonName] = /\{keypair:([\w.-]{1,64})\}/.exec(template) ?? [];
+    const pair = secrets.findLast((each) => each.commonName !== undefined);
+    const certificateFrom = template.includes('{certificate}') ? pair?.name : undefined;
+    secrets.push({ name, template, commonName, certificateFrom });
+  }
+  return secrets;
 }
 
 export function generatedSecretProblems(
@@ -31,20 +40,30 @@ export function generatedSecretProblems(
   unit: string,
   resources: UnitResources | null,
 ): string[] {
-  return generatedSecretsOf(file).flatMap(({ name, template }) => {
+  return generatedSecretsOf(file).flatMap((secret) => {
+    const { name, template } = secret;
     const problem =
       credentialNameProblem(name) ??
       (isProxyCredential(name) ? 'this name belongs to the proxy' : null) ??
-      placeholderProblem(template) ??
+      placeholderProblem(secret) ??
       (/\{(?:host|port)\}/.test(template) ? addressProblem(file, unit, resources) : null);
     return problem === null ? [] : `GenerateSecret=${name}: ${problem}`;
   });
 }
 
-function placeholderProblem(template: string): string | null {
-  const [unknown] = /\{(?!(?:random|host|port)\})\w+\}/.exec(template) ?? [];
-  if (unknown !== undefined) return `${unknown} is not known: write {random}, {host} or {port}`;
-  if (/\{\w+\}/.test(template)) return null;
+function placeholderProblem({
+  template,
+  commonName,
+  certificateFrom,
+}: GeneratedSecret): string | null {
+  const known = ['{random}', '{host}', '{port}', '{certificate}', `{keypair:${commonName}}`];
+  const used: string[] = template.match(/\{(?:\w+|keypair:[^}]*)\}/g) ?? [];
+  const unknown = used.find((each) => !known.includes(each));
+  if (unknown !== undefined)
+    return `${unknown} is not known: write {random}, {host}, {port}, {keypair:NAME} or {certificate}`;
+  if (used.includes('{certificate}') && certificateFrom === undefined)
+    return '{certificate} needs an earlier secret with {keypair:NAME} in this unit';
+  if (used.length > 0) return null;
   return 'the text after the name has no {random}: give each secret a line of its own';
 }
 

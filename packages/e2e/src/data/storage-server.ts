@@ -18,6 +18,7 @@ export class StorageServer {
   readonly #outside: Outside;
   readonly #protocol: Protocol;
   readonly #address: string;
+  readonly #options: string[] = [];
   #child: ChildProcess | null = null;
 
   private constructor(lab: Lab, protocol: Protocol, host: string) {
@@ -26,7 +27,11 @@ export class StorageServer {
     this.#address = `${host}:${ports[protocol]}`;
   }
 
-  static async start(lab: Lab, protocol: Protocol): Promise<StorageServer> {
+  static async start(
+    lab: Lab,
+    protocol: Protocol,
+    { hasTls = false } = {},
+  ): Promise<StorageServer> {
     const route = await lab.net('ip', 'route', 'get', (await lab.machine(1)).address);
     const [, host] = /src (\S+)/.exec(route) ?? [];
     if (host === undefined) throw new Error(`the lab's network has no address: ${route}`);
@@ -35,8 +40,16 @@ export class StorageServer {
       `mkdir -p served/backups; for key in host user; do ssh-keygen -qt ed25519 -N '' -C '' -f $key; done`,
       server.#outside.directory,
     );
+    if (hasTls) await server.#addCertificate();
     await server.start();
     return server;
+  }
+
+  async #addCertificate(): Promise<void> {
+    const { directory } = this.#outside;
+    const key = '-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout tls.key';
+    await sh(`openssl req -x509 ${key} -subj /CN=storage -out tls.crt`, directory);
+    this.#options.push(`--cert=${directory}/tls.crt`, `--key=${directory}/tls.key`);
   }
 
   /** The directory of this system in which the `path` of `env` lies. */
@@ -63,6 +76,20 @@ export class StorageServer {
     return [...lines[this.#protocol], `RESTIC_PASSWORD=${password}`, ''].join('\n');
   }
 
+  /** Returns the variables of pgbackrest, which needs S3 with `hasTls`. */
+  pgbackrestEnv(): string {
+    const bucket = [
+      `S3_ENDPOINT=${this.#address}`,
+      'S3_REGION=lab',
+      'S3_BUCKET=backups',
+      'PATH=/pg',
+    ];
+    const keys = ['S3_KEY=lab', `S3_KEY_SECRET=${this.secretKey}`, 'CIPHER_PASS=sesame'];
+    return [...bucket, ...keys, 'STORAGE_VERIFY_TLS=n']
+      .map((line) => `PGBACKREST_REPO1_${line}`)
+      .join('\n');
+  }
+
   /** Starts the server again after `stop` or `hang`, and waits until it listens. */
   async start(): Promise<void> {
     await this.stop();
@@ -74,7 +101,7 @@ export class StorageServer {
     // With a short time, rclone's cleanup of its cache takes a whole core and can deadlock.
     // So call `start` again after adding or removing files in `directory`.
     const cache = '--dir-cache-time=1h';
-    const options = [`--addr=${this.#address}`, '--config=/dev/null', cache];
+    const options = [`--addr=${this.#address}`, '--config=/dev/null', cache, ...this.#options];
     const serve = [existsSync(newerRclone) ? newerRclone : 'rclone', 'serve', this.#protocol];
     const command = [...serve, ...options, ...keys[this.#protocol], `${directory}/served`];
     const { child } = this.#outside.start(command);

@@ -4,7 +4,8 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { resolve } from 'node:path';
 import { portsOpenToOutsider } from '@muster/lab/fixtures/outsider';
-import { PostgresLab } from '@muster/lab/fixtures/postgres';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { PostgresLab, postgresExample } from '@muster/lab/fixtures/postgres';
 import { Lab, longLease, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 
@@ -33,7 +34,7 @@ afterAll(() => lab.down());
 
 test('replicated PostgreSQL hands over, and outsiders reach none of its ports', async () => {
   pg = await PostgresLab.up(lab, 3, { ...longLease, servers: 3, binds: [units] });
-  const ports = [8008, 8379, 8380, 8432];
+  const ports = [8008, 8379, 8380, 8432, 8433];
   expect(await portsOpenToOutsider(lab, at(1), ports)).toEqual(ports);
   await pg.sh('musterctl cluster set firewall=on --yes');
   await pg.untilHealthy();
@@ -44,6 +45,30 @@ test('replicated PostgreSQL hands over, and outsiders reach none of its ports', 
   expect(await pg.primary()).not.toBe(old);
   expect((await pg.audit()).lost).toEqual([]);
   expect(await portsOpenToOutsider(lab, at(old), ports)).toEqual([]);
+});
+
+test('a container reaches the primary with its DATABASE_URL', async () => {
+  // The container has the machine's programs in place of an image.
+  for (const machine of [1, 2, 3])
+    await lab.sh(machine, 'mkdir -p /srv/root/etc; cp -P /bin /lib* /srv/root');
+  await putFiles(lab, 1, {
+    '/root/shop/shop-app.container': `[Container]
+Rootfs=/srv/root
+Volume=/usr:/usr:ro
+Exec=/bin/sleep infinity
+StopSignal=SIGKILL
+PodmanArgs=$MUSTER_PODMAN_ENV
+[Service]
+EnvironmentFile=-/run/credstore/shop-env
+[X-Fleet]
+Sticky=no
+`,
+  });
+  await pg.sh(`${postgresExample}/set-url shop; musterctl apply --yes --project shop shop`);
+  const psql =
+    '/usr/lib/postgresql/*/bin/psql "$DATABASE_URL" -Atc "SELECT user, pg_is_in_recovery()"';
+  expect(await pg.sh(`musterctl exec shop-app -- /bin/sh -c '${psql}'`)).toBe('shop|f');
+  await pg.sh('musterctl destroy --yes --project shop');
   await pg.sh('musterctl destroy writer; musterctl destroy --yes --project pg');
 });
 

@@ -1,72 +1,83 @@
-// lab: 90 s, busy
-// needs: root:ha
+// lab: 100 s, busy
+// needs: root:ha rclone
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { PostgresLab, postgresExample } from '@muster/lab/fixtures/postgres';
+import { PostgresLab } from '@muster/lab/fixtures/postgres';
 import { Lab, longLease, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
+import type { StorageServer } from '../data/storage-server.ts';
+import { applyWithArchive, maintainArchive, startArchiveStorage } from './archived-lab.ts';
 
-// `npm run test:recipes` tries the failures and the administration of units/postgres.
-
-jest.setTimeout(400_000);
+jest.setTimeout(900_000);
 
 const lab = new Lab();
 const test = sequenceIn(lab);
 let pg: PostgresLab;
+let storage: StorageServer;
 
-afterAll(() => lab.down());
-
-test('three commands give an application a replicated database', async () => {
-  pg = await PostgresLab.up(lab, 3, longLease);
-  await pg.untilHealthy();
-  expect(await pg.sh(`${postgresExample}/create-certificate`)).toContain('is set already');
+beforeAll(async () => {
+  pg = await PostgresLab.boot(lab, 3, longLease);
+  storage = await startArchiveStorage(pg);
+});
+afterAll(async () => {
+  await lab.down();
+  await storage.close();
 });
 
-test('a login needs TLS, and the superuser needs the certificate', async () => {
-  const said = await pg.sh(`musterctl run --machine ${pg.cluster.at(1).name} writer -- sh -c '
-    psql -Atc "SELECT current_user"; PGSSLMODE=disable psql -l; psql -U postgres -l; true' 2>&1`);
-  expect(said).toMatch(/^shop$.*no encryption.*requires a valid client certificate/ms);
+let afterDrop: string;
+
+test('new, apply and set-url give an application a replicated database', async () => {
+  await pg.sh(`musterctl new postgres; ${applyWithArchive}`);
+  await pg.startUrlClients(['node']);
+  const logins = `SELECT DISTINCT ssl FROM pg_stat_ssl JOIN pg_stat_activity USING (pid) WHERE usename ~ '_url$'`;
+  expect(await untilText(() => pg.sql(logins), /./)).toBe('t');
 });
 
-test('the primary hands over before it stops, and no confirmed write is lost [nightly]', async () => {
-  const old = await pg.primary();
-  const unit = await pg.instanceOn(old, 'pg-db@');
-  await pg.sh(`musterctl restart ${unit}`);
-  expect(await lab.sh(old, `journalctl -u ${unit}`)).toContain('Successfully switched over');
-  await pg.untilWritten();
-  await pg.untilHealthy();
-  expect(await pg.primary()).not.toBe(old);
-  expect((await pg.audit()).lost).toEqual([]);
-});
-
-test('a cluster of the older example fails over to a lagging replica [nightly]', async () => {
-  const patronictl = (args: string) =>
-    pg.sh(
-      `musterctl run --machine ${pg.cluster.at(pg.via).name} pg-db@ -- /srv/pg/env patronictl ${args}`,
-    );
-  const old = await pg.primary();
-  const replicas = [1, 2, 3].filter((machine) => machine !== old);
-  pg.via = (old % 3) + 1;
-  // Without the timeout, a blocked replica stays the synchronous one however long this test takes.
-  await patronictl(
-    'edit-config --force --set maximum_lag_on_failover=null --pg wal_sender_timeout=0',
+test('a login needs TLS and its password, and the superuser needs the certificate', async () => {
+  const said = await pg.sh(`. /run/credstore/shop-env; exec 2>&1
+    for option in 'port=8432&sslmode=disable' password=wrong user=postgres; do
+      psql "$DATABASE_URL?$option" -l || true
+    done`);
+  expect(said).toMatch(
+    /no encryption.*authentication failed.*requires a valid client certificate/s,
   );
-  expect(await patronictl('show-config')).not.toContain('maximum_lag_on_failover');
-  await pg.sh(`musterctl restart ${await pg.instanceOn(pg.via, 'pg-db@')}`);
-  await untilText(() => patronictl('show-config'), /maximum_lag_on_failover/);
-  await pg.untilHealthy();
+});
 
-  const chain =
-    'chain out { type filter hook output priority 0; oifname != lo tcp dport 8432 drop; }';
-  for (const machine of replicas) await lab.sh(machine, `nft 'table inet test { ${chain}; }'`);
-  pg.via = old;
-  await pg.sql(
-    'SET synchronous_commit = local; CREATE TABLE bulk AS SELECT generate_series(1, 500000)',
-  );
-  await untilText(() => patronictl('list -f json'), /Lag[^:]*": [1-9]\d/);
-  await lab.kill(old);
-  for (const machine of replicas) await lab.sh(machine, 'nft delete table inet test');
-  pg.via = (old % 3) + 1;
+test('a dropped table comes back, and a newer login stays valid', async () => {
+  expect(await maintainArchive(pg)).toContain('is up to date');
+  // The archive knows the end of a backup only to the second.
+  await pg.untilWritten(Date.now() + 1_000);
+  await pg.sql(`SET ROLE shop; CREATE TABLE notes AS SELECT 'kept' AS note`);
+  const before = await pg.sql('SELECT now()');
+  await pg.sql(`DROP TABLE notes; CREATE TABLE later AS SELECT 'undone' AS note`);
+  afterDrop = await pg.sql('SELECT now()');
+  const url = await pg.sh('postgres/set-url --print shop');
+  const said = await pg.sh(`postgres/restore --yes '${before}'`);
+  expect(said).toContain('The archive is up to date');
+  expect(said.match(/The old data are in/g)).toHaveLength(3);
   await pg.untilWritten();
-  await lab.boot(old);
-  expect((await pg.audit()).lost).toEqual([]);
+  expect(await pg.sh(`psql ${url} -Atc "SELECT note, to_regclass('later') FROM notes"`)).toBe(
+    'kept|',
+  );
+});
+
+test('a restore needs a confirmation, and a time that the archive has [nightly]', async () => {
+  for (const [words, message] of [
+    ['latest </dev/null', 'say --yes'],
+    ['--yes', 'usage: restore'],
+    [`--yes '2020-01-01 12:00'`, 'is no time with a zone'],
+    [`--yes '2020-01-01 12:00 UTC'`, 'reaches back only to'],
+    [`--yes '2999-01-01 12:00+01'`, 'is in the future'],
+  ])
+    expect(await pg.sh(`! postgres/restore ${words} 2>&1`)).toContain(message);
+});
+
+test('an interrupted restore can be repeated, to a time that the first one has undone [nightly]', async () => {
+  await pg.sh(`musterctl run pg-db@1 -- /srv/pg/env patronictl edit-config --force --pg work_mem=5MB
+    printf '#!/bin/sh\\ncase $* in *install*) exit 255; esac; exec %s "$@"' "$(command -v musterctl)" |
+      install -D /dev/stdin interrupting/musterctl`);
+  const restore = `postgres/restore --yes '${afterDrop}' 2>&1`;
+  expect(await pg.sh(`! PATH=/root/interrupting:$PATH ${restore}`)).toContain('Run it again');
+  await pg.sh(restore);
+  await pg.untilWritten();
+  expect(await pg.sql(`SELECT note, current_setting('work_mem') FROM later`)).toBe('undone|5MB');
 });

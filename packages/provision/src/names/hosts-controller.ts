@@ -154,7 +154,7 @@ export function createHostsFileController(
       // During the hold after a restore, etcd has the backup's addresses. The hosts files are newer.
       if (!isStoreCurrent(registry))
         throw new StoreUnavailableError('the names of the cluster are not known yet');
-      return hostsFileLines(registry.addresses.snapshot().records.values());
+      return hostsFileLines(registry.addresses.snapshot().records.values(), running.machine.id);
     },
     onProblem: (problem) => {
       metrics.setHostsProblem(problem !== null);

@@ -11,7 +11,7 @@ import { TestDaemon } from '../../../daemon/src/testing/test-daemon.ts';
 jest.setTimeout(60_000);
 
 const local = '127.0.0.1 localhost\n';
-const withName = /^127\.0\.0\.1 localhost\n192\.0\.2\.1 \S+ db\.muster\n$/;
+const withName = /^127\.0\.0\.1 localhost\n192\.0\.2\.1 \S+ db\.muster machine\.muster\n$/;
 
 async function until(read: () => string | Promise<string>, pattern: RegExp): Promise<void> {
   for (let i = 0; i < 300 && !pattern.test(await read()); i += 1)

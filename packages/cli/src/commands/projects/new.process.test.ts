@@ -1,5 +1,5 @@
 // suite: quick
-import { appendFileSync, existsSync, readdirSync, readFileSync } from 'node:fs';
+import { appendFileSync, existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { stackNames } from '../../projects/stack-templates.ts';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
@@ -55,6 +55,24 @@ test.each(['static', 'node', 'django', 'php', 'binary'])('%s can be confined', a
   });
   const passed = { status: 0, out: expect.stringContaining('can be confined') };
   expect(await lint('--confined units')).toMatchObject(passed);
+});
+
+test('new postgres passes lint with all layers, also as staging', async () => {
+  expect(await run('new postgres')).toMatchObject({ status: 0, err: '' });
+  expect(statSync(path.join(cli().dir, 'postgres/restore')).mode & 0o100).toBe(0o100);
+  const passed = { status: 0, out: expect.stringMatching(/^\d+ unit files can be submitted\n$/) };
+  expect(await lint('postgres postgres/archive postgres/staging')).toMatchObject(passed);
+});
+
+test('only --update replaces the scripts of postgres, and it keeps the settings', async () => {
+  expect((await run('new postgres --update')).err).toContain('pg-db@.service is missing');
+  writeFiles(cli().dir, { 'postgres/pg-db@.service': 'old', 'postgres/settings.yaml': 'mine' });
+  expect((await run('new postgres')).err).toContain('exists already');
+  const { out } = await run('new postgres --update');
+  expect(read('postgres/settings.yaml')).toBe('mine');
+  expect(read('postgres/pg-db@.service')).toContain('[Service]');
+  expect(read(`${/postgres\/\.replaced\/\w+/.exec(out)?.[0]}/pg-db@.service`)).toBe('old');
+  expect((await run('new postgres --update')).out).toContain('is up to date');
 });
 
 const django = {
@@ -127,6 +145,8 @@ test('nothing is overwritten', async () => {
 });
 
 test.each([
+  ['new postgres --project db', '--project is for applications'],
+  ['new node --update', 'only for "new postgres"'],
   ['new rails', 'static, node, nextjs'],
   ['new node --project shop --host https://a.test', 'needs a DNS name'],
   ['new node --project shop-', 'cannot name the project'],

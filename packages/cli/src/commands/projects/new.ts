@@ -8,8 +8,14 @@ import { routeHostProblem } from '@muster/core/routes';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
+import { createPostgresFolder, updatePostgresFolder } from '../../projects/postgres-folder.ts';
 import { readApplication } from '../../projects/read-application.ts';
-import { databaseNames, fillStackTemplate, stackNames } from '../../projects/stack-templates.ts';
+import {
+  databaseNames,
+  fillStackTemplate,
+  stackNames,
+  templateFileMode,
+} from '../../projects/stack-templates.ts';
 import type { DatabaseName, StackTemplate } from '../../projects/stack-templates.ts';
 
 interface NewOptions {
@@ -17,12 +23,18 @@ interface NewOptions {
   readonly host?: string;
   readonly with?: readonly DatabaseName[];
   readonly migrate?: string;
+  readonly update?: boolean;
 }
 
 export function defineNewVerb(verb: Command, { terminal }: CommandContext): void {
   verb
     .description('write a folder "units" that deploys the application in this folder')
-    .addArgument(new Argument('<stack>', 'the kind of application').choices(stackNames))
+    .addArgument(
+      new Argument('<stack>', 'the kind of application, or postgres').choices([
+        ...stackNames,
+        'postgres',
+      ]),
+    )
     .option('--project <name>', "the project (default: this folder's name)", parseProjectName)
     .option('--host <name>', 'the host name of its route (default: PROJECT.localhost)')
     .addOption(
@@ -35,7 +47,13 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
       'run this shell command once before each new version',
       parseCommand,
     )
+    .option('--update', 'renew the units and scripts in the folder "postgres"')
     .action((stack: string, options: NewOptions) => {
+      if (stack === 'postgres') {
+        terminal.print(writePostgres(options).join('\n'));
+        return;
+      }
+      if (options.update) throw new UsageError('--update is only for "new postgres"');
       const { project, host } = chooseNames(options);
       const { with: databases = [], migrate } = options;
       if (databases.length > 0 || migrate !== undefined) assertTakesDatabase(stack, project);
@@ -55,6 +73,13 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
         ].join('\n'),
       );
     });
+}
+
+function writePostgres(options: NewOptions): string[] {
+  const given = (['project', 'host', 'with', 'migrate'] as const).find((name) => name in options);
+  if (given !== undefined)
+    throw new UsageError(`--${given} is for applications, so leave it out of "new postgres"`);
+  return options.update ? updatePostgresFolder(new Date()) : createPostgresFolder();
 }
 
 /** @throws {UsageError} if the cluster would refuse the names */
@@ -116,7 +141,7 @@ function writeTemplate({ units, ignore }: StackTemplate): { written: string[]; s
     isOwn = true;
     for (const [path, text] of units) {
       mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, text, { mode: text.startsWith('#!') ? 0o777 : 0o666 });
+      writeFileSync(path, text, { mode: templateFileMode(text) });
     }
     const written = [...units.keys()];
     if (ignore === undefined) return { written, steps: [] };
