@@ -116,6 +116,9 @@ test('while encryption is on, only a machine that can have the tunnel joins', as
     "cannot enforce the cluster's encryption: no wg",
   );
   await joinWith({ recordVersion: 22, encryptionProblem: null });
+  // That worker never registers, so it could run units outside the tunnel.
+  await cluster.root.setEncryption({ isOn: false });
+  await expect(cluster.root.setEncryption({ isOn: true })).rejects.toThrow('does not answer on m2');
 });
 
 describe('an older musterd', () => {

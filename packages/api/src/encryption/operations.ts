@@ -1,5 +1,5 @@
 import { ConflictError, machinesBehindEncryption, shortList, tunnelFailures } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot, Identity, Machine } from '@muster/core';
 import type { EncryptionBody } from '@muster/protocol';
 import { encryptionPatch, encryptionResponse } from '@muster/protocol/schemas/encryption-schemas';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
@@ -30,7 +30,8 @@ export const encryptionOperations: OperationsByPath = {
           const message = 'this cluster was not made by "musterctl init", so it has no encryption';
           throw new HttpError(409, 'no-authority', message);
         }
-        return writeEncryption(writeContextOf(exchange, context), isOn);
+        const holders = await context.access.registry.holders();
+        return writeEncryption(writeContextOf(exchange, context), isOn, holders);
       },
     },
   },
@@ -46,20 +47,35 @@ function renderEncryption(snapshot: ClusterSnapshot): EncryptionBody {
     stage,
     origin,
     refusal,
-    waitingFor: machinesBehindEncryption(snapshot)
-      .filter(({ awaySince }) => awaySince === null)
-      .map(({ hostname }) => hostname),
+    waitingFor: awaitedMachines(snapshot).map(({ hostname }) => hostname),
+    unattended: (snapshot.encryption?.peers ?? [])
+      .filter(({ machine }) => snapshot.machines.get(machine)?.awaySince !== null)
+      .map(({ machine, address }) => snapshot.machines.get(machine)?.hostname ?? address),
     problems: tunnelFailures(snapshot),
   };
 }
 
-async function writeEncryption(writer: WriteContext, isOn: boolean): Promise<EncryptionBody> {
+function awaitedMachines(snapshot: ClusterSnapshot): Machine[] {
+  const probing = [...snapshot.machines.values()].filter(
+    ({ tunnel }) =>
+      snapshot.encryption?.isOn && !tunnel?.hasProbed && tunnel?.problem === undefined,
+  );
+  return [...new Set([...machinesBehindEncryption(snapshot), ...probing])].filter(
+    ({ awaySince }) => awaySince === null,
+  );
+}
+
+async function writeEncryption(
+  writer: WriteContext,
+  isOn: boolean,
+  holders: readonly Identity[],
+): Promise<EncryptionBody> {
   const message = 'encryption is being changed by others, try again';
   const revision = await retryWithSnapshot(writer, message, async (snapshot) => {
     const before = snapshot.encryption;
     if (isOn && before?.isOn) return snapshot.revision;
     if (isOn || before === null) assertFeatureSupported(snapshot, 'encryption');
-    if (isOn) assertAllCanBeProbed(snapshot);
+    if (isOn) assertAllCanBeProbed(snapshot, holders);
     const { stage = 'off', peers = [], modRevision = 0 } = before ?? {};
     const settings = {
       isOn,
@@ -76,10 +92,18 @@ async function writeEncryption(writer: WriteContext, isOn: boolean): Promise<Enc
 }
 
 /** A machine without musterd may still run units, which would go on in clear text. */
-function assertAllCanBeProbed(snapshot: ClusterSnapshot): void {
+function assertAllCanBeProbed(snapshot: ClusterSnapshot, holders: readonly Identity[]): void {
   const absent = renderAbsentWithHostnames(snapshot).filter(({ loss }) => !loss?.isForgotten);
   const away = [...snapshot.machines.values()].filter(({ awaySince }) => awaySince !== null);
-  const names = [...absent, ...away].map(({ id, hostname }) => hostname ?? id);
+  // A server without an agent never has a presence.
+  const missed = holders
+    .filter(({ name, revoked }) => revoked === undefined && !snapshot.machines.has(name))
+    .filter(({ name, role }) => role === 'worker' || snapshot.gone?.get(name) === 'missed')
+    .map(({ name, hostname }) => ({ id: name, hostname }));
+  const hostnames = new Map(
+    [...absent, ...away, ...missed].map(({ id, hostname }) => [id, hostname]),
+  );
+  const names = [...hostnames].map(([id, hostname]) => (hostname ? `${hostname} (${id})` : id));
   if (names.length === 0) return;
   throw new ConflictError(
     `encryption needs all machines, but musterd does not answer on ${shortList(names)}: start it there, or give a lost machine up with "musterctl machine forget"`,

@@ -49,6 +49,10 @@ async function followSwitch({ connect, terminal }: CommandContext, isOn: boolean
   const client = connect();
   const wanted = isOn ? 'on' : 'off';
   let latest = await client.setEncryption({ isOn });
+  if (!isOn && latest.unattended.length > 0)
+    terminal.printError(
+      `warning: musterd does not answer on ${escapeControls(shortList(latest.unattended))}, so units there will be cut off until it is back. The switch may take two minutes.`,
+    );
   let deadline = performance.now() + stageWaitMs;
   while (latest.isOn === isOn && performance.now() < deadline) {
     const { state, stage, waitingFor, revision } = latest;

@@ -130,19 +130,23 @@ export async function readCluster(server: Host): Promise<ClusterFacts> {
       isLeaving: busy === 'leaving',
     })),
     present: await askServer(server, 'list-machines'),
-    packages: await rememberedPackages(server),
+    ...(await readSettings(server)),
   };
 }
 
 /** Adds packages to the cluster's list, which is read again because installing takes minutes. */
 export async function rememberPackages(server: Host, added: readonly string[]): Promise<void> {
-  const all = [...(await rememberedPackages(server)), ...added];
+  const all = [...(await readSettings(server)).packages, ...added];
   await askServer(server, 'cluster', 'set', `packages=${all.join(',')}`);
 }
 
 /** Encryption may have been turned on by hand, and new hosts cannot join without its packages. */
-async function rememberedPackages(server: Host): Promise<readonly string[]> {
+async function readSettings(server: Host): Promise<Pick<ClusterFacts, 'packages' | 'isEncrypted'>> {
   type Settings = SchedulerPolicyBody & { encryption?: EncryptionBody };
   const { packages = [], encryption } = await askServer<Settings>(server, 'cluster');
-  return [...new Set([...packages, ...(encryption?.isOn ? tunnelPackages : [])])];
+  const isEncrypted = encryption?.isOn === true;
+  return {
+    packages: [...new Set([...packages, ...(isEncrypted ? tunnelPackages : [])])],
+    isEncrypted,
+  };
 }

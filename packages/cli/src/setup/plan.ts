@@ -32,6 +32,7 @@ export interface ClusterFacts {
   }[];
   /** The Debian packages that earlier runs of setup have installed. */
   readonly packages: readonly string[];
+  readonly isEncrypted?: boolean;
 }
 
 export interface HostPlan extends HostFacts {

@@ -175,7 +175,12 @@ export async function prepareSetup(
   };
   const network = await readNetwork({ hosts, first, cluster }, options.address);
   const newPackages = options.install.filter((name) => !cluster.packages.includes(name));
-  const settingChanges = await planSettings(network, options.settings);
+  // Setting it again waits for the probes of the new hosts, and names a blocked port.
+  const testsTunnel = cluster.isEncrypted && hosts.some((host) => host.step === 'join');
+  const settingChanges = await planSettings(network, {
+    ...options.settings,
+    ...(testsTunnel && { encrypts: true }),
+  });
   return { ...network, context, options, source, newPackages, logins, step, settingChanges };
 }
 

@@ -18,6 +18,8 @@ export interface TunnelPeer {
   readonly machine: string;
   readonly address: string;
   readonly publicKey: string;
+  /** The revision at which the machine has reported this address and key. */
+  readonly since: Revision;
 }
 
 /** Stored under `encryption`. The API writes the choice, and the leader the stage and the peers. */
@@ -44,6 +46,8 @@ export interface TunnelReport {
   readonly encryptsSince?: Revision | undefined;
   /** The machine has probed all peers of these settings. */
   readonly hasProbed?: true | undefined;
+  /** The machine has to encrypt, but its tunnel fails or reaches none of its peers. */
+  readonly isCutOff?: true | undefined;
   /** The ids of the first few peers that do not answer through the tunnel. */
   readonly unreachable: readonly string[];
 }

@@ -133,17 +133,18 @@ test('nothing leaks during a deploy, or while deleted parts are repaired', async
 test('a boot without etcd starts the units inside the tunnel', async () => {
   const leaked = await secretsOnLink(lab, async () => {
     const rule = `ip saddr ${at(3)} tcp dport 7451 drop`;
-    await lab.sh(
-      1,
-      `nft 'table ip outage { chain i { type filter hook input priority 0; ${rule}; }; }'`,
-    );
+    for (const server of [1, 2])
+      await lab.sh(
+        server,
+        `nft 'table ip outage { chain i { type filter hook input priority 0; ${rule}; }; }'`,
+      );
     await lab.kill(3);
     await lab.boot(3);
     await untilText(
       () => lab.sh(1, `curl -s -m 2 -w '%{http_code}' -d secret-boot. ${at(3)}:8080`),
       '200',
     );
-    await lab.sh(1, 'nft delete table ip outage');
+    for (const server of [1, 2]) await lab.sh(server, 'nft delete table ip outage');
     await cluster.settled();
     await untilServed();
   });
@@ -224,7 +225,7 @@ test('off does not wait for an absent machine, which catches up before its units
     await lab.boot(3);
     await untilServed();
   });
-  expect(leaked).toContain('secret-route');
+  expect(leaked).toEqual(['secret-route', 'secret-start']);
   expect(await lab.sh(3, tunnelTraces)).toBe('');
 });
 

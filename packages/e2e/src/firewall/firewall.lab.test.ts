@@ -121,6 +121,24 @@ test('encryption hides the traffic of services and containers, and off leaves no
   ]);
 });
 
+test("a container's connection survives encryption=on if only the server sends [nightly]", async () => {
+  await lab.sh(
+    2,
+    `systemd-run -u feed busybox nc -ll -p 8006 -e sh -c 'while echo news; do sleep 1; done'`,
+  );
+  await untilText(() => lab.sh(2, 'ss -ltn'), /:8006/);
+  const client = `sleep 600 | podman exec -i systemd-box /bin/busybox nc ${cluster.at(2).address} 8006`;
+  await lab.sh(1, `systemd-run -u reader sh -c '${client} >/root/news'`);
+  const lines = async () => Number(await lab.sh(1, 'wc -l </root/news'));
+  await untilText(() => lab.sh(1, 'cat /root/news'), /news/);
+  for (const value of ['on', 'off']) {
+    expect(await admin(`cluster set encryption=${value}`)).toContain(`encryption=${value}`);
+    const before = await lines();
+    await untilText(async () => `${(await lines()) > before + 2}`, 'true');
+  }
+  await lab.sh(2, 'systemctl stop feed');
+});
+
 test('a new port is closed before its unit starts', async () => {
   const check = `/usr/sbin/nft list table inet muster-firewall-owned | grep -w $$PORT`;
   await putFiles(lab, 1, {

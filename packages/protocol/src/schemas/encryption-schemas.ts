@@ -15,6 +15,9 @@ export const encryptionResponse = snapshotResponse('Encryption', {
   }),
   origin: nullable(origin),
   refusal: stringList('Why the leader has taken back the last request to turn it on.'),
-  waitingFor: stringList('The host names of the running machines that are not in the stage yet.'),
+  waitingFor: stringList(
+    'The host names of the machines that have not applied or probed the stage.',
+  ),
+  unattended: stringList('The machines in the tunnel on which musterd does not run.'),
   problems: stringList('The machines whose tunnel fails, and the pairs that are cut off.'),
 });

@@ -11,6 +11,8 @@ type Context = ComponentContext & { readonly registry: Registry };
 
 /** A stage waits this long for a present machine. That covers a restart of its musterd. */
 const stagePatienceMs = 60_000;
+/** A refusal has to last this long, because a probe fails until a slow peer has the key. */
+const refusalDelayMs = 8_000;
 const resyncMs = { on: 3_000, off: 3_600_000 };
 
 /**
@@ -26,6 +28,7 @@ export async function leadEncryption(
   if (config.membership === undefined) return;
   const log = context.log.child({ component: 'encryption' });
   let current = { step: '', since: 0 };
+  let refusesSince: number | null = null;
   const plan = async (snapshot: ClusterSnapshot) => {
     const { encryption } = snapshot;
     const isOff = encryption === null || encryption.stage === 'off';
@@ -33,9 +36,17 @@ export async function leadEncryption(
     const resumed = resumeAfterRestore(snapshot);
     if (resumed !== null || isOff) return resumed;
     const step = `${encryption.chosenAt} ${encryption.stage}`;
-    if (step !== current.step) current = { step, since: clock.monotonic() };
+    if (step !== current.step) {
+      current = { step, since: clock.monotonic() };
+      refusesSince = null;
+    }
     const isOverdue = clock.monotonic() - current.since > stagePatienceMs;
-    return planEncryption({ ...(await gatherFacts(context, snapshot, encryption)), isOverdue });
+    const next = planEncryption({
+      ...(await gatherFacts(context, snapshot, encryption)),
+      isOverdue,
+    });
+    refusesSince = next?.refusal === undefined ? null : (refusesSince ?? clock.monotonic());
+    return clock.monotonic() - (refusesSince ?? -Infinity) < refusalDelayMs ? null : next;
   };
   const loop: ReconcileLoop = new ReconcileLoop({
     clock,

@@ -73,6 +73,11 @@ export class PeerProber {
     this.#watches.clear();
   }
 
+  reachesNone(): boolean {
+    const watches = [...this.#watches.values()];
+    return watches.length > 0 && watches.every(({ isReachable }) => isReachable === false);
+  }
+
   results(): Pick<TunnelReport, 'hasProbed' | 'unreachable'> {
     const watches = [...this.#watches.values()];
     const silent = watches.filter(({ isReachable }) => isReachable === false);

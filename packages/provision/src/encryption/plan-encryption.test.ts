@@ -7,6 +7,7 @@ const peer = (n: number): TunnelPeer => ({
   machine: `m${n}`,
   address: `192.0.2.${n}`,
   publicKey: Buffer.alloc(32, n).toString('base64'),
+  since: 1,
 });
 
 function machine(n: number, report: Partial<TunnelReport> = {}): [string, Machine] {

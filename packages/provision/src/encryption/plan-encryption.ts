@@ -29,12 +29,16 @@ export function newPeerClaims({
 }: Pick<EncryptionFacts, 'encryption' | 'machines'>): TunnelPeer[] {
   const listed = new Map(encryption.peers.map((peer) => [peer.machine, peer]));
   return [...machines.values()]
-    .map(({ id, address, tunnel }) => ({
+    .map(({ id, address, tunnel, modRevision }) => ({
       machine: id,
       address: address ?? '',
       publicKey: tunnel?.publicKey ?? '',
+      since: modRevision,
     }))
-    .filter((claim) => !isDeepStrictEqual(claim, listed.get(claim.machine)))
+    .filter(({ machine, address, publicKey }) => {
+      const peer = listed.get(machine);
+      return peer?.address !== address || peer.publicKey !== publicKey;
+    })
     .filter(isWellFormedPeer);
 }
 

@@ -1,7 +1,13 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { isEncrypting, predatesEncryption, snapshotOrNull, tunnelStages } from '@muster/core';
-import type { EncryptionSettings, JsonFields, Revision, WatchedRecords } from '@muster/core';
+import type {
+  EncryptionSettings,
+  JsonFields,
+  Revision,
+  TunnelPeer,
+  WatchedRecords,
+} from '@muster/core';
 import { recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
 
@@ -11,6 +17,8 @@ export interface TunnelSourceOptions {
   readonly settings: WatchedRecords<TunnelPolicy>;
   /** Returns false while etcd may have the records of a backup, as during the hold after a restore. */
   readonly isStoreCurrent: () => boolean;
+  /** Returns false if a machine is known to have no valid certificate. */
+  readonly mayBeMember: (machine: string) => boolean;
   readonly storeRevision: () => Revision | null;
   readonly stateDirectory: string;
 }
@@ -59,7 +67,7 @@ export class TunnelPolicySource {
     if (before !== null && this.#outranks(before, stored)) return before;
     if (stored === null || stored.stage === 'off') return (this.#policy = noTunnel);
     const { isOn, chosenAt, stage, modRevision } = stored;
-    const peers = [...stored.peers, ...this.#peersMissingInBackup(stored)];
+    const peers = this.#withKnownPeers(stored.peers);
     return (this.#policy = { isOn, chosenAt, stage, peers, modRevision });
   }
 
@@ -78,13 +86,24 @@ export class TunnelPolicySource {
     return isOtherStore ? stored === null : predatesEncryption(stored, own.chosenAt);
   }
 
-  /** Machines that have joined since a backup keep running their units during the hold. */
-  #peersMissingInBackup(stored: TunnelPolicy): TunnelPolicy['peers'] {
-    if (this.#options.isStoreCurrent()) return [];
-    const taken = new Set(stored.peers.flatMap((peer) => Object.values(peer)));
-    return (this.#policy?.peers ?? []).filter((peer) =>
-      Object.values(peer).every((value) => !taken.has(value)),
-    );
+  /**
+   * The list in a backup may lack machines that still run units, or have their former addresses.
+   * So a known peer stays while it is a member, and during the hold the newer of two entries counts.
+   */
+  #withKnownPeers(stored: readonly TunnelPeer[]): TunnelPeer[] {
+    const { isStoreCurrent, mayBeMember } = this.#options;
+    const known = this.#policy?.peers ?? [];
+    const candidates = isStoreCurrent()
+      ? [...stored, ...known.filter(({ machine }) => mayBeMember(machine))]
+      : [...stored, ...known].sort((a, b) => b.since - a.since);
+    const taken = new Set<string>();
+    const peers = candidates.filter(({ machine, address, publicKey }) => {
+      const names = [machine, address, publicKey];
+      if (names.some((name) => taken.has(name))) return false;
+      for (const name of names) taken.add(name);
+      return true;
+    });
+    return peers.sort((a, b) => (a.machine < b.machine ? -1 : 1));
   }
 }
 
@@ -96,6 +115,7 @@ const parsePolicy = (f: JsonFields): TunnelPolicy => ({
     machine: peer.text('machine'),
     address: peer.text('address'),
     publicKey: peer.text('publicKey'),
+    since: peer.count('since'),
   })),
   modRevision: f.count('modRevision'),
 });

@@ -6,7 +6,12 @@ import { VirtualClock } from '@muster/core/testing';
 import type { TunnelPolicy } from './policy-source.ts';
 import { TunnelController } from './tunnel-controller.ts';
 
-const peer = (n: number) => ({ machine: `m${n}`, address: `192.0.2.${n}`, publicKey: `k${n}` });
+const peer = (n: number) => ({
+  machine: `m${n}`,
+  address: `192.0.2.${n}`,
+  publicKey: `k${n}`,
+  since: 1,
+});
 const on: TunnelPolicy = {
   isOn: true,
   chosenAt: 10,
@@ -26,6 +31,7 @@ async function boot(
     fails = false,
     hasReadAssignments = stored !== 'unread',
     revision = 100,
+    members = ['m1', 'm2'],
   } = {},
 ) {
   let kernel = 'untouched';
@@ -42,6 +48,7 @@ async function boot(
       isCompleteTo: async () => true,
     },
     isStoreCurrent: () => !isOnHold,
+    mayBeMember: (id) => members.includes(id),
     storeRevision: () => revision,
     hasReadAssignments: () => hasReadAssignments,
     stateDirectory,
@@ -111,8 +118,14 @@ test('off also works in a store whose revisions have begun anew', async () => {
   expect((await boot({ ...off, chosenAt: 3 }, { revision: 4 })).kernel).toBe('removed');
 });
 
-test('a peer that a backup lacks stays until the restore is accepted', async () => {
+test('a peer that a backup lacks stays during the hold, and afterwards while it is a member', async () => {
   await boot({ ...on, peers: [1, 2, 3].map(peer) });
   expect((await boot(on, { isOnHold: true })).kernel).toBe('require m2,m3');
+  expect((await boot(on, { members: ['m3'] })).kernel).toBe('require m2,m3');
   expect(await boot(on)).toEqual(encrypted);
+});
+
+test('during the hold, an entry in the backup does not displace a newer one', async () => {
+  await boot({ ...on, peers: [peer(1), { ...peer(3), address: peer(2).address, since: 30 }] });
+  expect((await boot(on, { isOnHold: true })).kernel).toBe('require m3');
 });

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isEncrypting, Listeners, messageOf, ReconcileLoop, snapshotOrNull } from '@muster/core';
-import type { ClockAndLog, Machine, TunnelReport, Unsubscribe } from '@muster/core';
+import type { ClockAndLog, IdentityView, Machine, TunnelReport, Unsubscribe } from '@muster/core';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { isStoreCurrent } from '../names/current-store.ts';
@@ -162,12 +162,13 @@ export class TunnelController {
 
   #report(): void {
     if (this.#outcome === null) return;
-    const { policy, problem } = this.#outcome;
+    const { policy, isApplied, problem } = this.#outcome;
     const report = {
       revision: policy.modRevision,
       publicKey: this.#publicKey,
       problem,
       encryptsSince: isEncrypting(policy) ? policy.chosenAt : undefined,
+      isCutOff: (isEncrypting(policy) && (!isApplied || this.#prober.reachesNone())) || undefined,
       ...(problem === undefined ? this.#prober.results() : { unreachable: [] }),
     };
     const tunnel = policy.stage === 'off' && problem === undefined ? undefined : report;
@@ -175,6 +176,21 @@ export class TunnelController {
     this.#reported = tunnel;
     this.#updateMachine({ tunnel });
   }
+}
+
+/** The watch of the certificates opens on first use, so that it costs nothing without encryption. */
+function membershipCheck({ access }: Registry): (machine: string) => boolean {
+  let view: IdentityView | undefined;
+  let opening: Promise<unknown> | null = null;
+  return (machine) => {
+    opening ??= access.follow().then(
+      (opened) => (view = opened),
+      () => (opening = null),
+    );
+    if (view === undefined) return true;
+    const holder = view.holders().get(machine);
+    return holder !== undefined && holder.revoked === undefined;
+  };
 }
 
 /** Returns null for a machine that `init` or `join` has not set up. */
@@ -186,6 +202,7 @@ export function createTunnelController(
   return new TunnelController({
     settings: registry.encryption,
     isStoreCurrent: () => isStoreCurrent(registry),
+    mayBeMember: membershipCheck(registry),
     storeRevision: () => registry.revision(),
     hasReadAssignments: () => snapshotOrNull(registry.agent) !== null,
     stateDirectory: config.state,

@@ -154,11 +154,28 @@ print_route_removals() {
 print_container_chains() {
   echo "chain answers {
     type filter hook prerouting priority -152
-    ct status dnat ct direction reply $ip daddr @peers ct original $ip daddr != $own meta mark set mark | $outside_mark
+    ct status dnat ct direction reply $ip daddr @peers-$ip ct original $ip daddr != $own meta mark set mark | $outside_mark
   }
   chain source {
     type nat hook postrouting priority 99
     oifname $device $ip saddr != $own snat $ip to $own
+  }"
+}
+
+# Linux forgets a masqueraded connection when its packets take another interface. The container's
+# next packet restores it, but one from the server would be refused. These chains lead it to the container.
+print_connection_rescue() {
+  echo "map clients-$ip {
+    type inet_service . inet_service : $address_type
+    flags dynamic, timeout; timeout 1m; size 65535
+  }
+  chain remember {
+    type filter hook forward priority 10
+    oifname $device ct status snat update @clients-$ip { tcp dport . tcp sport : $ip saddr }
+  }
+  chain rescue {
+    type nat hook prerouting priority -101
+    $ip saddr @peers-$ip tcp flags & (syn | ack) == ack dnat $ip to tcp sport . tcp dport map @clients-$ip
   }"
 }
 
@@ -173,29 +190,35 @@ print_clear_text_chains() {
   }
   chain incoming {
     type filter hook prerouting priority -151
-    iif != lo iifname != $device $ip saddr @peers $ip daddr $own $payload goto clear
+    iif != lo iifname != $device $ip saddr @peers-$ip $ip daddr $own $payload goto clear
   }
   chain outgoing {
     type filter hook postrouting priority 110
     oifname { lo, $device } accept
-    $ip daddr @peers $ip saddr $own $payload goto clear
-    $ip daddr @peers tcp flags & (syn | ack) == syn goto clear
-    $other_ip daddr @other-family $payload goto clear
+    $ip daddr @peers-$ip $ip saddr $own $payload goto clear
+    $ip daddr @peers-$ip tcp flags & (syn | ack) == syn goto clear
+    $other_ip daddr @peers-$other_ip $payload goto clear
   }"
 }
 
-print_set() {
-  local name=$1 header=$2 IFS=,
-  shift 2
-  echo "set $name { typeof $header daddr; ${1:+"elements = { $* };"} }"
+print_peer_set() {
+  local header=$1 IFS=,
+  shift
+  echo "add set inet muster-tunnel peers-$header { typeof $header daddr; }"
+  echo "flush set inet muster-tunnel peers-$header"
+  (($# == 0)) || echo "add element inet muster-tunnel peers-$header { $* }"
 }
 
+# Flushing the table, unlike deleting it, keeps the map of the containers' connections.
 print_filter() {
-  echo "add $filter_table; delete $filter_table"
+  echo "add $filter_table; flush $filter_table"
+  print_peer_set "$ip" "${!peers[@]}"
+  print_peer_set "$other_ip" "${other_family[@]}"
   echo "$filter_table {"
-  print_set peers "$ip" "${!peers[@]}"
-  print_set other-family "$other_ip" "${other_family[@]}"
-  [[ $containers != containers ]] || print_container_chains
+  if [[ $containers == containers ]]; then
+    print_container_chains
+    print_connection_rescue
+  fi
   [[ $stage != require ]] || print_clear_text_chains
   echo '}'
 }
@@ -214,14 +237,17 @@ read_peers() {
 # The functions above read these variables. The filter comes first, so that a failure leaks nothing.
 apply() {
   local stage=$1 own=$2 key_file=$3 containers=$4
-  local family=-4 ip=ip other_ip=ip6 icmp=1 other_family=() private_key changes
+  local family=-4 ip=ip other_ip=ip6 address_type=ipv4_addr icmp=1
+  local other_family=() private_key changes
   local -A peers=()
   if [[ $own == *:* ]]; then
-    family=-6 ip=ip6 other_ip=ip icmp=58
+    family=-6 ip=ip6 other_ip=ip address_type=ipv6_addr icmp=58
+  fi
+  read_peers
+  if has nft; then
+    print_filter | nft -f -
   fi
   check_programs
-  read_peers
-  print_filter | nft -f -
   private_key=$(<"$key_file")
   configure_device
   add_rules
@@ -241,7 +267,9 @@ describe() {
   for field in public-key listen-port allowed-ips; do
     wg show "$device" "$field" | sort || true
   done
-  nft --stateless "list $filter_table" || true
+  nft --stateless --terse "list $filter_table" || true
+  nft list set inet muster-tunnel peers-ip || true
+  nft list set inet muster-tunnel peers-ip6 || true
 } 2>/dev/null
 
 remove() {

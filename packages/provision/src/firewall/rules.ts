@@ -49,7 +49,7 @@ export function firewallScripts({
     withSet(match, [...new Set(ports.map(({ port }) => `${port}`))].sort(), 'drop'),
   );
   const rules = [
-    // Judging only the first packet leaves open connections alone, and needs no tracking.
+    // Judging only the first packet leaves open connections alone.
     'tcp flags & (syn | ack) != syn accept',
     'iif lo accept',
     'iifname "podman*" accept',

@@ -12,6 +12,7 @@ export const { encode: encodeEncryption, parse: parseEncryption } =
       machine: field.text,
       address: field.text,
       publicKey: field.text,
+      since: field.count,
     }),
     refusal: field.optional(field.texts),
     origin: field.origin,
@@ -23,5 +24,6 @@ export const tunnelReportFields: field.FieldReaderTable<TunnelReport> = {
   problem: field.optional(field.text),
   encryptsSince: field.optional(field.count),
   hasProbed: field.trueOrAbsent,
+  isCutOff: field.trueOrAbsent,
   unreachable: field.texts,
 };

@@ -165,12 +165,12 @@ function groupScorer(state: RebalanceSimulation, group: MoveGroup): HostScorer {
   };
 }
 
-type Costs = Pick<HostScore, 'disk' | 'podman' | 'preference' | 'avoidedUnits' | 'spread'>;
+type Costs = Pick<HostScore, 'fault' | 'podman' | 'preference' | 'avoidedUnits' | 'spread'>;
 
 function sum(costs: readonly Costs[]): HostScorer['optimum'] {
   const total = { ...neutralScore };
-  for (const { disk, podman, preference, avoidedUnits, spread } of costs) {
-    total.disk += disk;
+  for (const { fault, podman, preference, avoidedUnits, spread } of costs) {
+    total.fault += fault;
     total.podman += podman;
     total.preference += preference;
     total.avoidedUnits += avoidedUnits;
@@ -225,7 +225,7 @@ function loadWith(state: RebalanceSimulation, group: MoveGroup, host: Host): num
 
 /** Tells users why the new machine is better. */
 function gainReason(state: RebalanceSimulation, group: MoveGroup, { here, there }: Scores): string {
-  if (there.disk !== here.disk) return 'a disk is full or read-only there';
+  if (there.fault !== here.fault) return 'a fault is full or read-only there';
   if (there.podman !== here.podman) return 'podman is too old there';
   if (there.preference !== here.preference) {
     return `preferences that are not met: ${here.preference} there, ${there.preference} here`;

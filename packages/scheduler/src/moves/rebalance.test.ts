@@ -37,10 +37,13 @@ function named(count: number, fleet = ''): Record<string, string> {
   return Object.fromEntries(Array.from({ length: count }, (_, i) => [`w@${i}.service`, fleet]));
 }
 
-test('a machine with a full disk gets only units that no other machine can take', () => {
+test.each([
+  ['a full disk', { diskProblem: 'it is full' }],
+  ['a blocked tunnel', { tunnel: { revision: 1, isCutOff: true, unreachable: ['m1', 'm2'] } }],
+] as const)('a machine with %s gets only units that no other machine can take', (_, fault) => {
   const cluster = settled(['m1', 'm2'], named(6)).machine('m3', { zone: 'z3' });
   const empty = cluster.machines.get('m3');
-  if (empty !== undefined) cluster.machines.set('m3', { ...empty, diskProblem: 'it is full' });
+  if (empty !== undefined) cluster.machines.set('m3', { ...empty, ...fault });
   expect(movesOf(cluster)).toEqual([]);
   cluster.unit('any.service', '').unit('clean.service', 'MachineMetadata=zone=z3').settle();
   const isThere = (unit: string): boolean =>

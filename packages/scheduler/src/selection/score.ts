@@ -31,8 +31,8 @@ export interface HostScore {
   readonly existingCopy: number;
   /** The negated count of units there whose `MachineOf=` names this unit, and so need it there. */
   readonly followers: number;
-  /** 1 if musterd cannot write to a disk there, so that the unit probably cannot either. */
-  readonly disk: number;
+  /** 1 if musterd cannot write to a disk there, or the encrypted tunnel cuts the machine off. */
+  readonly fault: number;
   /** 1 if its podman is too old for a key of the unit, or of a unit that follows it. */
   readonly podman: number;
   /** 1 if a rollout has planned the unit for another machine. */
@@ -88,7 +88,7 @@ export const neutralScore: HostScorer['optimum'] = {
   existingCopy: 2,
   unplanned: 0,
   followers: 0,
-  disk: 0,
+  fault: 0,
   podman: 0,
   preference: 0,
   avoidedUnits: 0,
@@ -139,8 +139,9 @@ function termsFor(
     const on = (host: Host): number => -(followers.get(host) ?? 0);
     terms.push({ name: 'followers', on, optimum: () => -Math.max(...followers.values()) });
   }
-  const disk = ({ machine }: Host): number => (machine.diskProblem === undefined ? 0 : 1);
-  terms.push({ name: 'disk', on: disk, optimum: () => 0 });
+  const fault = ({ machine }: Host): number =>
+    machine.diskProblem === undefined && !machine.tunnel?.isCutOff ? 0 : 1;
+  terms.push({ name: 'fault', on: fault, optimum: () => 0 });
   const keys = [unit.name, ...(model.affinity.followers.get(unit.name) ?? [])].flatMap(
     (name) =>
       (name === unit.name ? unit : model.specs.get(name))?.requirements.laterQuadletKeys ?? [],
@@ -195,7 +196,7 @@ export function compareIgnoringLoad(a: HostScorer['optimum'], b: HostScorer['opt
     a.failedOn - b.failedOn ||
     a.existingCopy - b.existingCopy ||
     a.followers - b.followers ||
-    a.disk - b.disk ||
+    a.fault - b.fault ||
     a.podman - b.podman ||
     a.unplanned - b.unplanned ||
     a.preference - b.preference ||
