@@ -225,7 +225,7 @@ function loadWith(state: RebalanceSimulation, group: MoveGroup, host: Host): num
 
 /** Tells users why the new machine is better. */
 function gainReason(state: RebalanceSimulation, group: MoveGroup, { here, there }: Scores): string {
-  if (there.fault !== here.fault) return 'a fault is full or read-only there';
+  if (there.fault !== here.fault) return 'a disk is full or read-only there, or the tunnel fails';
   if (there.podman !== here.podman) return 'podman is too old there';
   if (there.preference !== here.preference) {
     return `preferences that are not met: ${here.preference} there, ${there.preference} here`;
