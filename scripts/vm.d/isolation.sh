@@ -1,4 +1,4 @@
-# The trial of network isolation, which needs Debian's own kernel and its log. Only its last part needs m2.
+# The trial of network isolation, which needs Debian's own kernel and its log. Only the part with the tunnel needs m2.
 # shellcheck shell=bash
 
 PROBE=/usr/local/bin/probe
@@ -34,6 +34,7 @@ try_isolation() {
   is_same 'a run to foreign ports' "$(verdicts shut-idle "${foreign[@]}" tcp/127.0.0.1/22)" refused
   is_same 'a run to own and granted ports' "$(verdicts shut-idle "${own[@]}" tcp/::1/8001)" open
   is_same 'a run of the open project' "$(verdicts free-idle "${own[@]}" tcp/127.0.0.1/22)" open
+  if has_worker; then try_isolation_in_tunnel; fi
   on 1 -n "$PROBE try udp/127.0.0.1/8101 >/dev/null"
   wait_for 300 'the service of the socket' on 1 -n "test -s $WATCHED/socket"
   is_same 'a socket to a foreign and an own port' "$(on 1 -n "xargs <$WATCHED/socket")" 'refused open'
@@ -44,7 +45,6 @@ try_isolation() {
   is_same 'all attempts of the service and its check' "$(on 1 -n "sort -u $WATCHED/watch $WATCHED/check")" refused
   on 1 -n "journalctl -k -n 1 -o cat --grep 'muster refused shut: .* DPT=8000 '" || die 'the kernel has logged no refusal'
   on 1 -n "nft list counter inet muster refused-shut | grep 'packets [1-9]'" || die 'no refusal was counted'
-  if has_worker; then try_isolation_in_tunnel; fi
   for project in shut free; do
     ctl destroy --project "$project" --yes >/dev/null
     wait_for 300 "the removal of $project" ctl limits remove "$project"
