@@ -71,7 +71,7 @@ function survey(): ServerSurvey {
 }
 
 /** Starts the musterd of a server, whose passes the test then runs. */
-async function start(n: number, directory = state): Promise<MajorityAlerts> {
+async function start(n: number, directory = state, wasCutOff = false): Promise<MajorityAlerts> {
   const webhook = `http://127.0.0.1:${(receiver.address() as AddressInfo).port}/`;
   const fromEtcd = async <T>(value: T): Promise<T> => {
     reads += 1;
@@ -82,6 +82,7 @@ async function start(n: number, directory = state): Promise<MajorityAlerts> {
     machine: String(n).repeat(32),
     state: directory,
     etcdRevision,
+    wasCutOffByUpdate: async () => wasCutOff,
     registry: {
       read: () => fromEtcd(settings && { settings, urls: { webhook, heartbeat: null } }),
       readOpen: () => fromEtcd(inEtcd),
@@ -229,4 +230,13 @@ test('the settings are read again only after a write to etcd', async () => {
   settings = null;
   await pass(60, server);
   expect(reads).toBe(1);
+});
+
+test('a server that an update had cut off does not report a lost majority after its undo', async () => {
+  const server = await start(2);
+  [running, status] = [[2], 500];
+  await pass(100, server);
+  [running, status] = [[1, 2, 3], 200];
+  await pass(100, await start(2, state, true));
+  expect(got).toEqual([]);
 });

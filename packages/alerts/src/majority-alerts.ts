@@ -20,6 +20,8 @@ export interface AlertingServer {
   readonly state: string;
   /** Returns the revision in etcd's latest response, such as that to a lease renewal. */
   readonly etcdRevision: () => Revision;
+  /** Whether this machine has undone an OS update that had cut it off. Never rejects. */
+  readonly wasCutOffByUpdate: () => Promise<boolean>;
 }
 
 interface MajorityAlertOptions extends AlertingServer, AlertSenderOptions, ClockAndLog {
@@ -77,6 +79,7 @@ export class MajorityAlerts {
     const { clock, log } = this.#options;
     // A damaged file is replaced as soon as etcd answers.
     this.#saved = (await this.#file.load().catch(() => null)) ?? alertsOff;
+    await this.#dropAlertCausedByUpdate();
     const onFailure = warnOnce(log, 'cannot prepare the alert about a lost majority', 5);
     const pass = (): Promise<void> => this.pass(signal);
     const loop = { clock, pass, resyncMs: passMs, maxBackoffMs: passMs, onFailure };
@@ -95,6 +98,13 @@ export class MajorityAlerts {
       this.#copiedRevision = revision;
     }
     await this.#file.catchUp();
+  }
+
+  /** The leader reports the failed update. If the majority is really lost, the alert begins again. */
+  async #dropAlertCausedByUpdate(): Promise<void> {
+    const { unsent } = this.#saved;
+    if (unsent.at(-1)?.state === 'began' && (await this.#options.wasCutOffByUpdate()))
+      await this.#save({ open: [], unsent: unsent.slice(0, -1) });
   }
 
   async #queueChange(survey: ServerSurvey): Promise<void> {

@@ -19,6 +19,7 @@ import { createExplainer } from '@muster/scheduler';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
 import { createMetrics, createProjectLookup, UsageSampler } from '@muster/telemetry';
+import { wasCutOffByUpdate } from '@muster/updates';
 import { assertJoinedMachineId, createMachineAdmission } from './admission.ts';
 import {
   checkConfiguredCertificates,
@@ -160,14 +161,19 @@ function createUsageMeters(context: DaemonContext, signal: AbortSignal) {
 
 /** Alerts about a lost majority if this machine is a server of muster's etcd. */
 async function watchMajority(
-  { config: { membership, state }, admission, registry }: DaemonContext,
+  { config: { membership, state }, admission, registry, env }: DaemonContext,
   { alerts }: Services,
   signal: AbortSignal,
 ): Promise<void> {
   if (membership?.role !== 'server' || membership.etcd !== null) return;
   let revision = 0;
   registry.identity.onAnswer((latest) => (revision = latest));
-  const server = { machine: membership.machine, state, etcdRevision: () => revision };
+  const server = {
+    machine: membership.machine,
+    state,
+    etcdRevision: () => revision,
+    wasCutOffByUpdate: () => wasCutOffByUpdate(env),
+  };
   const watching = admission.whileAdmitted((until) => alerts.watchMajority(server, until), signal);
   // A request to an unresponsive etcd must not delay musterd's stop.
   await Promise.race([watching, untilAborted(signal)]);

@@ -48,6 +48,7 @@ test.each([
   ['2-failing', 3, 'The installation has failed'],
   ['2-offline', 3, 'unreachable. Nothing answered'],
   ['2-crashing', 3, 'During the soak'],
+  ['2-no-dpkg', 1, 'with the new packages'],
   ['2-no-ssh', 1, 'ssh.service'],
   ['2-crashing', 1, 'During the soak'],
 ])(
@@ -119,6 +120,15 @@ test('a machine that is unhealthy on its old packages too stays drained, and reb
   expect(cluster.machine(1).bootId).toBe('m1-boot-2');
 });
 
+test('an update that does not boot cannot be accepted, even if its undo is refused', async () => {
+  await begin('2', 1);
+  await cluster.until(() => cluster.machine(1).bootId === 'm1-boot-2');
+  const { undo } = cluster.host('m1').apt;
+  [undo.hasBootFailed, undo.refusal] = [true, { code: 'files-damaged' }];
+  await untilUndo('failed');
+  await expect(cluster.act('accept')).rejects.toThrow('boot with them');
+});
+
 test('two followers that fail together take the update back, which then needs a new soak', async () => {
   await begin('2', 4, { slots: 2 });
   const busy = () => cluster.hosts.filter(({ apt }) => apt.isBusy);
@@ -168,7 +178,9 @@ async function withFaults(seed: number): Promise<void> {
   const canary = cluster.host(cluster.installers[0]);
   const faults = [
     () => cluster.set({ isPaused: random.chance(0.5) }),
-    () => cluster.act(random.pick(['start', 'undo'] as const)),
+    () => cluster.act('undo'),
+    // After a cancelled rollback, start would begin a repair, which has no way back.
+    async () => ((await undoStages()) === 'failed' ? undefined : cluster.act('start')),
     () => cluster.changeLeader(),
     () => cluster.restartMusterd(canary),
     () => cluster.cutPower(canary),

@@ -107,3 +107,12 @@ function createRollback(
     log,
   });
 }
+
+/** Whether the last update was undone because this machine had lost the cluster. Never rejects. */
+export async function wasCutOffByUpdate(env: ComponentContext['env']): Promise<boolean> {
+  const status = await new KeptSystem({ env }).status().catch(() => null);
+  return (
+    status?.state === 'rebooted' &&
+    (status.cause === 'no-network' || status.cause === 'cannot-join')
+  );
+}

@@ -26,6 +26,7 @@ const resyncMs = { busy: 1000, idle: 60_000 };
 export class PackageInstaller {
   readonly #options: PackageInstallerOptions;
   readonly #loop: ReconcileLoop;
+  #isFailing = false;
 
   constructor(options: PackageInstallerOptions) {
     const { clock, log } = options;
@@ -37,6 +38,7 @@ export class PackageInstaller {
       restMs: () => 100,
       maxBackoffMs: 10_000,
       onFailure: (err, failures) => {
+        this.#isFailing = true;
         const level = failures === 1 && !(err instanceof StoreUnavailableError) ? 'warn' : 'debug';
         log[level]({ err }, 'cannot continue the update of packages, will try again');
       },
@@ -46,8 +48,17 @@ export class PackageInstaller {
   /** Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
     const unsubscribe = this.#options.records.onChange(() => this.#loop.kick());
-    await Promise.all([this.#loop.run(signal), this.#options.rollback.reportContact(signal)]);
+    const contact = this.#options.rollback.reportContact(() => this.#canFollowOrders(), signal);
+    await Promise.all([this.#loop.run(signal), contact]);
     unsubscribe();
+  }
+
+  /** An update that breaks dpkg or D-Bus leaves the undo to the guard, once the machine is drained. */
+  #canFollowOrders(): boolean {
+    const { maintenance, state } = this.#options;
+    const task = maintenance()?.task;
+    if (task === undefined) return true;
+    return !this.#isFailing && (task.type !== 'reboot' || state.findings.failedUnits !== null);
   }
 
   async #pass(): Promise<void> {
@@ -67,6 +78,7 @@ export class PackageInstaller {
         ? null
         : await rollback.addTo(this.#withLastPlan(await this.#follow(updates, isUndoing)), updates);
     state.found({ packages });
+    this.#isFailing = false;
     const isBusy =
       packages?.state === 'downloading' ||
       packages?.state === 'installing' ||

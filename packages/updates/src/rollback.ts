@@ -28,13 +28,14 @@ export class Rollback {
     this.#options = options;
   }
 
-  /** Tells the guard that musterd reaches the cluster, also while apt hangs or fails. Never rejects. */
-  async reportContact(signal: AbortSignal): Promise<void> {
+  /** Tells the guard that the leader can order an undo, for as long as that is true. Never rejects. */
+  async reportContact(canFollowOrders: () => boolean, signal: AbortSignal): Promise<void> {
     const { undo, stickyUnits, hasLease, clock, log } = this.#options;
     let hasWarned = false;
     while (!signal.aborted) {
       try {
-        if (this.#isGuarded && hasLease()) await undo.noteContact(stickyUnits());
+        if (this.#isGuarded && hasLease() && canFollowOrders())
+          await undo.noteContact(stickyUnits());
       } catch (err) {
         if (!hasWarned) log.warn({ err }, 'cannot tell the update guard that the cluster answers');
         hasWarned = true;
@@ -51,9 +52,11 @@ export class Rollback {
   /** Prepares an installation, and returns the words that have to precede its command. */
   async prepare({ rollback, frozenAt }: PackageUpdates): Promise<readonly string[]> {
     const { undo, otherServers, stickyUnits } = this.#options;
-    if (rollback === true)
+    const status = await this.#status();
+    // After a failed boot, the kept kernel may be the only one that works.
+    if (rollback === true || status?.cause === 'boot-failed')
       return undo.protect({ frozenAt, ...(await otherServers()), stickyUnits: stickyUnits() });
-    if ((await this.#status()) !== null) await undo.discard();
+    if (status !== null) await undo.discard();
     return [];
   }
 
@@ -119,10 +122,10 @@ function isObsolete(
   if (state === 'installing' || state === 'undoing' || state === 'undone') return false;
   const isCurrent = updates?.frozenAt === frozenAt;
   if (state === 'rebooted') return !isCurrent;
+  // An earlier freeze comes from a restored backup, and says nothing about this update.
+  if (cause === 'boot-failed' || (updates?.frozenAt ?? frozenAt) < frozenAt) return false;
   if (isCurrent && undoOf(updates, machine) !== undefined) return false;
   const isUnproven =
     updates?.canary?.machine === machine || updates?.begun.includes(machine) === true;
-  // After a failed boot, the kept kernel may be the only one that works, so it stays until `accept`.
-  if (cause !== undefined) return isCurrent && !isUnproven;
   return !isCurrent || !isUnproven || updates.rollback !== true;
 }

@@ -36,6 +36,8 @@ export function withUndoStatus(report: PackageReport, status: UndoStatus): Packa
     ...(cause && { cause: causes[cause] ?? cause }),
     ...(refusal && { refusal: describeRefusal(refusal) }),
   };
+  if (state === 'kept' && cause === 'boot-failed')
+    return { ...report, state: 'failed', undo, error: 'the new system does not boot' };
   if (state === 'unprotected' || state === 'kept') return { ...report, undo };
   const { error: _ofInstallation, ...rest } = report;
   if (state === 'undoing')

@@ -31,6 +31,8 @@ test.each([
   ['needs apt', { system: { rebootNeed: 'no' } }, { install: 'all' }],
   ['too old', { system, recordVersion: 15 }, { install: 'all' }],
   ['too old', { system, recordVersion: 21 }, { install: 'all', release: 'forky' }],
+  ['too old', { system, recordVersion: 21 }, { install: 'all', rollback: true }],
+  ['rollback= applies', { system }, { rollback: true }],
   ['needs install=all', { system }, { install: 'security', release: 'forky' }],
   ['needs install=', { system }, { soakMs: 1000 }],
 ] as const)('settings are refused with "%s", and nothing is stored', async (why, facts, patch) => {
@@ -56,7 +58,7 @@ test('other settings leave install= alone, and off removes it', async () => {
 });
 
 test('install=off keeps the other settings of packages', async () => {
-  const settings = { install: 'all', soakMs: 5000, release: 'forky' } as const;
+  const settings = { install: 'all', soakMs: 5000, release: 'forky', rollback: true } as const;
   await client.setUpdates('default', settings);
   await client.setUpdates('default', { install: null });
   expect(await read('/v1/updates')).not.toHaveProperty('packageRollouts');

@@ -167,18 +167,25 @@ export async function actOnPackageRollout(
       );
     }
     const failure = canary.failure ?? { why: `${writer.origin.by} has abandoned it.`, at };
-    const { soak: _soak, ...abandoned } = { ...canary, failure, isAbandoned: true as const };
     const begun = updates.begun.filter((id) => id !== canary.machine);
-    return { ...updates, pending: [], begun, canary: abandoned };
+    return { ...updates, pending: [], begun, canary: abandoned({ ...canary, failure }) };
   });
   if (drained !== undefined) await writeCordon(writer, drained, null);
   return { revision };
 }
 
+/** A rollback that still waits for its machine ends, because it would hold up all later freezes. */
+function abandoned({ soak: _soak, ...canary }: Canary): Canary {
+  const ended = { stage: 'failed', why: 'the update was abandoned' } as const;
+  const undos = canary.undos?.map((undo) =>
+    undo.stage === 'wanted' ? { ...undo, ...ended } : undo,
+  );
+  return { ...canary, ...(undos && { undos }), isAbandoned: true };
+}
+
 function assertNoUndoRuns(snapshot: ClusterSnapshot, updates: PackageUpdates): void {
   const busy = unfinishedUndos(updates).find(
-    ({ machine, stage }) =>
-      stage !== 'wanted' || packageReportOf(snapshot, updates, machine) !== undefined,
+    ({ machine, stage }) => stage !== 'wanted' || snapshot.machines.has(machine),
   );
   if (busy === undefined) return;
   throw notNow(
@@ -241,7 +248,10 @@ function started(
   const next = { ...withNewFreeze(snapshot, updates, startedBy.at ?? 0), startedBy };
   if (isRolledBack(canary)) return next;
   if (canary !== undefined && next.machines.includes(canary.machine))
-    return { ...next, canary: canaryToRepair(canary) };
+    return {
+      ...next,
+      canary: canaryToRepair(canary, packageReportOf(snapshot, updates, canary.machine)),
+    };
   if (canary === undefined || canary.isAbandoned === true) return next;
   throw notNow(
     `${nameOf(snapshot, canary.machine)} has to be repaired first, but is absent or has left the group. Bring it back, or run \`musterctl updates abandon\` to try the packages on another machine`,

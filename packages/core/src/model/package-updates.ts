@@ -149,7 +149,7 @@ export interface Canary {
   readonly failure?: { readonly why: string; readonly at: number };
   /** After a failure, the group waits for a newer version of one of `packages`. */
   readonly isAbandoned?: true;
-  /** The machine has installed these packages on top of an update that had failed. */
+  /** The machine installs these packages on top of an update that had failed. */
   readonly isRepair?: true;
   /** The rollbacks after `failure`. With several slots, other machines may have failed too. */
   readonly undos?: readonly MachineUndo[];

@@ -41,8 +41,12 @@ function skipCommand(group: string): string {
   return `musterctl updates skip${group === defaultUpdateGroup ? '' : ` --group ${group}`} PACKAGE`;
 }
 
-function remediesAfterRollback({ group, install }: PackageUpdates): string[] {
+function remediesAfterRollback({ group, install, canary }: PackageUpdates): string[] {
+  const draining = canary?.undos?.filter(({ stage }) => stage === 'draining') ?? [];
   return [
+    ...draining.map(
+      ({ machine }) => `If a unit holds the drain up: musterctl reboot --force ${machine}`,
+    ),
     `To leave a package out: ${skipCommand(group)}`,
     `Then, or to try the same packages again: ${updatesCommand('start', group)}`,
     install === undefined

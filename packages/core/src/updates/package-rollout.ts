@@ -89,9 +89,14 @@ export function withMachineUpdated(updates: PackageUpdates, id: string): Package
   return canary === undefined ? next : { ...next, canary };
 }
 
-/** Returns the canary without the outcome of its last attempt, so that it goes first again. */
-export function canaryToRepair({ machine, packages, sources, excused }: Canary): Canary {
-  return { machine, packages, ...(sources && { sources }), excused };
+/**
+ * Returns the canary without the outcome of its last attempt, so that it goes first again.
+ * @param report - the machine's report on that attempt, if it still has one
+ */
+export function canaryToRepair(canary: Canary, report?: PackageReport): Canary {
+  const { machine, packages, sources, excused, failure } = canary;
+  const isRepair = canary.isRepair ?? (failure !== undefined && report?.undo?.state !== 'rebooted');
+  return { machine, packages, ...(sources && { sources }), excused, ...(isRepair && { isRepair }) };
 }
 
 /** Whether a unit was failing before the installation, so that its failures do not count. */

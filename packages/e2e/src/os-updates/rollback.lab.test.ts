@@ -1,4 +1,4 @@
-// lab: 80 s
+// lab: 60 s
 // needs: root:bare-trixie deb
 import { Cluster } from '@muster/lab/cluster';
 import { AptRepository } from '@muster/lab/fixtures/apt-repository';
@@ -84,7 +84,7 @@ async function boot(machines: number): Promise<void> {
     all.map((machine) => lab.sh(machine, 'apt-get update && apt-get install -y app other')),
   );
   const file = '[Service]\nExecStart=/usr/bin/app\nRestart=always\n';
-  await cluster.launch([...all.slice(0, 2).map((i) => ({ name: `app@${i}.service`, file }))]);
+  await cluster.launch(all.slice(0, 2).map((i) => ({ name: `app@${i}.service`, file })));
   const window = `${(new Date().getUTCHours() + 12) % 24}:00/1h`;
   await musterctl(`updates set install=all rollback=on settle=1s window=${window}`);
   await until('the first freeze', ({ stage }) => stage === 'done');

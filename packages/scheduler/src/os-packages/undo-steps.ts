@@ -87,13 +87,14 @@ function followUndo(
     return stage === 'wanted' || reboot !== undefined ? null : write({ stage: 'wanted' });
   if (machine.awaySince !== null) return null;
   if (report === undefined || report.state === 'installing') return null;
-  const refusal = undoRefusal(canary, id, report);
+  const isUntouched = report.state === 'ready' && report.undo?.state === 'none' && !canary.isRepair;
+  const refusal = isUntouched ? null : undoRefusal(canary, id, report);
   if (refusal !== null) return contain(refusal);
   const begin = (state: 'draining' | 'checking'): RecordStep => ({
     ...write({ stage: state === 'draining' ? 'draining' : 'undoing' }),
     reboots: { id, task: { ...undoTask(context, machine, canary, state), group: updates.group } },
   });
-  if (report.undo?.state === 'rebooted') {
+  if (isUntouched || report.undo?.state === 'rebooted') {
     if (stage === 'wanted') return begin('checking');
     return reboot === undefined ? write({ stage: 'done' }) : null;
   }

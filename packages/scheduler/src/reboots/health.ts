@@ -1,5 +1,5 @@
 import { unknownNextOsVersion } from '@muster/core';
-import type { MachineOsStatus, RebootTask } from '@muster/core';
+import type { Machine, MachineOsStatus, RebootTask } from '@muster/core';
 import {
   conditionOn,
   hasFailedOn,
@@ -18,6 +18,7 @@ export function healthProblemAfterReboot(context: RebootContext, reboot: Reboot)
   if (machine.awaySince !== null) return 'musterd was stopped there';
   return (
     systemProblem(machine.system, reboot.task) ??
+    tunnelProblem(context.model, machine) ??
     unitProblem(context.model, reboot) ??
     etcdMemberProblem(context, reboot.task)
   );
@@ -48,6 +49,19 @@ function systemProblem(system: MachineOsStatus | undefined, task: RebootTask): s
     return `it is not known whether a reboot is still needed${by}`;
   const failed = system.failedUnits.find((name) => task.failedBefore?.includes(name) !== true);
   return failed === undefined ? null : `${failed} of the host has failed, it had not before`;
+}
+
+/** etcd does not use the encrypted tunnel, so a machine with a broken one looks well otherwise. */
+function tunnelProblem({ snapshot }: Model, { id, tunnel }: Machine): string | null {
+  if (tunnel === undefined || snapshot.encryption?.isOn !== true) return null;
+  if (tunnel.problem !== undefined) return `its tunnel does not work: ${tunnel.problem}`;
+  const peers = [...snapshot.machines.values()].filter(
+    (peer) => peer.id !== id && peer.tunnel?.hasProbed,
+  );
+  const missing = peers.filter((peer) => peer.tunnel?.unreachable.includes(id));
+  return missing.length > peers.length / 2
+    ? 'most machines do not reach it through the tunnel'
+    : null;
 }
 
 function unitProblem(model: Model, { id, task }: Reboot): string | null {

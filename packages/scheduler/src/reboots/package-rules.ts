@@ -31,14 +31,14 @@ export function hasBegun(snapshot: ClusterSnapshot, machine: Machine | undefined
 
 /** Returns why the group's package rollout keeps a machine from an automatic update, or null. */
 export function packageBlocker(snapshot: ClusterSnapshot, { id, task }: Reboot): string | null {
-  const { canary, install } = snapshot.packageUpdates.get(task.group) ?? {};
+  const { canary, install, rollback } = snapshot.packageUpdates.get(task.group) ?? {};
   const awaitsRepair = canary?.machine === id && install !== undefined && !isRolledBack(canary);
   if (canary?.failure !== undefined && (canary.isAbandoned !== true || awaitsRepair))
     return `the package update has stopped at ${canary.machine}`;
   if (awaitedInstallation(snapshot, id) === undefined) return null;
   if (canary !== undefined && canary.machine !== id)
     return `${canary.machine} has to pass its soak first`;
-  const [older] = machinesTooOldFor(snapshot, 'packages');
+  const [older] = machinesTooOldFor(snapshot, rollback ? 'packageRollback' : 'packages');
   return older === undefined ? null : `the musterd of ${older} is too old: upgrade it`;
 }
 
@@ -86,7 +86,7 @@ export function withPermission(
   ];
   const sources = { ...updates.canary?.sources, ...sourcePackagesOf(report?.plan ?? []) };
   const canary = { machine: id, packages, sources, excused };
-  return { ...next, canary: updates.canary === undefined ? canary : { ...canary, isRepair: true } };
+  return { ...next, canary: updates.canary?.isRepair ? { ...canary, isRepair: true } : canary };
 }
 
 export function packagesOfPlan(

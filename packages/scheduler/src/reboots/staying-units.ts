@@ -1,4 +1,4 @@
-import { processActivityOf, movesUnderWay } from '@muster/core';
+import { processActivityOf, movesUnderWay, undoOf, unitFactsIn } from '@muster/core';
 import type { StartedMove } from '@muster/core';
 import type { Host } from '../hosts/host.ts';
 import { reportedState } from '../hosts/unit-status.ts';
@@ -53,7 +53,9 @@ export function unitRebootBlocker(context: Situation, { id, task }: Reboot): str
     if (departure.type === 'goes') return `${group[0].name}: it has to move`;
     if (departure.type === 'waits') return `${group[0].name}: ${departure.reason}`;
     if (isForced) continue;
-    const starting = group.find(({ name }) => !jobs.has(name) && isUnitStarting(model, name, id));
+    const starting = group.find(
+      ({ name }) => !jobs.has(name) && isStartAwaited(model, name, { id, task }),
+    );
     if (starting !== undefined) return `${starting.name}: it runs now`;
     const refusal = refusalOf(departure, { id, budget, jobs, leaving: new Set() });
     if (refusal !== null) return refusal;
@@ -81,6 +83,17 @@ export function forecastDrain(context: Situation, { id, task }: Reboot): Forecas
 function keptBlocker(model: Model, id: string): string | null {
   const name = [...model.kept].sort().find((each) => reportedState(model, each, id)?.kept);
   return name === undefined ? null : `${name}: it is kept there since a restore; ${wayOut}`;
+}
+
+/** A service that hangs in its start because of an update must not keep that from being undone. */
+function isStartAwaited(model: Model, name: string, { id, task }: Reboot): boolean {
+  if (!isUnitStarting(model, name, id)) return false;
+  const { snapshot } = model;
+  const updates = snapshot.packageUpdates.get(task.group);
+  const stage = updates && undoOf(updates, id)?.stage;
+  if (stage !== 'draining' && stage !== 'undoing') return true;
+  const hash = snapshot.assignments.get(name)?.get(id)?.hash;
+  return hash === undefined || unitFactsIn(snapshot, name, hash).endsWhenDone;
 }
 
 /** Whether a unit is starting, which includes a running oneshot. */

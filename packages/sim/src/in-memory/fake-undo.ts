@@ -16,6 +16,7 @@ interface FakeUndoOptions {
 /** The kept files of one machine, and their guard. */
 export class FakeUndo implements UpdateUndo {
   refusal: UndoRefusal | undefined;
+  hasBootFailed = false;
   readonly #options: FakeUndoOptions;
   #contactAt = 0;
   #kept: {
@@ -43,7 +44,12 @@ export class FakeUndo implements UpdateUndo {
     const { frozenAt, undone } = this.#kept;
     if (this.#options.isInstalling()) return { frozenAt, state: 'installing' };
     if (undone === undefined)
-      return { frozenAt, state: 'kept', ...(this.refusal && { refusal: this.refusal }) };
+      return {
+        frozenAt,
+        state: 'kept',
+        ...(this.refusal && { refusal: this.refusal }),
+        ...(this.hasBootFailed && { cause: 'boot-failed' }),
+      };
     const state = undone.bootId === this.#options.bootId() ? 'undone' : 'rebooted';
     return { frozenAt, state, cause: undone.cause };
   }

@@ -25,7 +25,8 @@ const crashAfterMs = 25_000;
 
 /**
  * The package manager of one machine. A version says what it does: `2-failing` cannot be installed,
- * `2-offline` cuts the network, `2-no-ssh` fails the host's ssh.service, and `2-crashing` ends the instances of `app@` after 25 s.
+ * `2-offline` cuts the network, `2-no-dpkg` breaks the reports,
+ * `2-no-ssh` fails the host's ssh.service, and `2-crashing` ends the instances of `app@` after 25 s.
  */
 export class FakeApt implements PackageManager {
   readonly installed = new Map([['app', '1']]);
@@ -73,6 +74,7 @@ export class FakeApt implements PackageManager {
   }
 
   async report(frozenAt: number, watched: readonly string[]): Promise<PackageReport | null> {
+    if (this.has('-no-dpkg')) throw new Error('dpkg-query has failed');
     if (this.#frozen?.frozenAt !== frozenAt) return null;
     const { plan } = this.#frozen;
     const versions = Object.fromEntries(
