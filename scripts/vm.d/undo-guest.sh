@@ -4,6 +4,7 @@ set -euo pipefail
 
 install_grub() {
   cat >/etc/default/grub <<'END'
+GRUB_DISTRIBUTOR=Debian
 GRUB_TIMEOUT=0
 GRUB_TERMINAL=console
 GRUB_DISABLE_RECOVERY=true
@@ -39,7 +40,8 @@ update() {
   cp "/boot/initrd.img-$(uname -r)" "$root/boot/initrd.img-$version"
   printf '#!/bin/sh\nupdate-grub\n' | install /dev/stdin "$root/DEBIAN/postinst"
   case $fault in
-    initrd | vmlinuz) truncate -s 1000 "$root/boot/$fault"* ;;
+    initrd) truncate -s 1000 "$root"/boot/initrd* ;;
+    vmlinuz) truncate -s 1000 "$root"/boot/vmlinuz* && rm "$root"/boot/initrd* ;;
     hang)
       cat >"$root/DEBIAN/postinst" <<'END'
 #!/usr/bin/perl

@@ -15,8 +15,9 @@ sub default_commands {
   return unless $menu =~ /^\s*set default="0"$/m && $menu =~ /^\s*source \S+custom\.cfg/m;
   return if $menu =~ /superusers/;
   my ($entry) = $menu =~ /^menuentry (.*?)^\}/ms or return;
-  my @commands = $entry =~ m{^\s*((?:linux|initrd)\s+/boot/.*)}mg;
-  return @commands == 2 ? @commands : ();
+  my ($linux) = $entry =~ m{^\s*(linux\s+/boot/.*)}m or return;
+  my ($initrd) = $entry =~ m{^\s*(initrd\s+/boot/.*)}m;
+  return ($linux, $initrd // 'true');
 }
 
 # GRUB has to write down that it has used the one attempt, which it cannot on RAID or LVM.
