@@ -63,15 +63,12 @@ try_good_update() {
 }
 
 try_refused_undo() {
-  on 1 -n cp /boot/grub/grub.cfg{,.good}
   guest update 90 vmlinuz &>>"$DIR/m1.log"
   on 1 -n 'echo bash hold | dpkg --set-selections'
   cut_power
   expect_text "$(undo_program status)" 'cause boot-failed id 90 refusal dpkg-has-run state kept'
   say "undo: with an unloadable kernel and a refused undo, the old kernel runs ($SECONDS s)"
-  on 1 -n 'set -e; cp /boot/grub/grub.cfg.good /boot/grub/grub.cfg; dpkg --purge kernel-90
-    perl /root/undo.pl discard; test ! -e /boot/grub/custom.cfg' &>>"$DIR/m1.log"
-  cut_power
+  expect_text "$(on 1 -n perl /root/undo.pl discard)" 'the old kernel and files stay'
 }
 
 try_undo() {

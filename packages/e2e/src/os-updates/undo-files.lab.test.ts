@@ -98,10 +98,12 @@ test('undoes a failed update without libc, on a full disk, and although it is ki
 
 test('leaves data, accounts and later edits in /etc', async () => {
   await protect(`${failingUpdate}; useradd newcomer
-    echo data | tee /var/lib/data /opt/sample/data /usr/local/data /usr/share/upload
+    echo data | tee /var/lib/data /opt/sample/data /usr/local/data /usr/share/upload /usr/src/log
     chown newcomer /usr/share/upload`);
   await inside('echo 3 >/etc/sample-a; rm /etc/sample-b; echo mine >/etc/sample/file/mine');
+  await inside('echo more >>/usr/src/log');
   expect(await kept('undo')).toContain('/etc/sample-a stays');
+  expect(await inside('cat /usr/src/log')).toBe('data\nmore');
   expect(await inside('grep . /etc/sample-?')).toBe('/etc/sample-a:3\n/etc/sample-c:1');
   const others = `id -un newcomer; cat /{var/lib,opt/sample,usr/local}/data /usr/share/upload \
     /etc/sample/file.muster-saved-*/mine`;
@@ -134,6 +136,16 @@ describe('[nightly] variations', () => {
     expect(await inside('perl /root/undo.pl status')).toBe(
       `id 7\nrefusal ${code}\nstate unprotected`,
     );
+  });
+
+  test('reports an error, has removed no new file by then, and continues later', async () => {
+    await protect(failingUpdate);
+    await inside('touch /root/other; mount --bind /root/other /usr/bin/sample');
+    await expect(kept('undo')).rejects.toThrow('busy');
+    expect(await kept('status')).toMatch(/^error \/usr\/bin\/sample: .*state undoing/ms);
+    expect(await inside('cat /usr/share/sample/only*; umount /usr/bin/sample')).toBe('1\n2');
+    await kept('undo');
+    await expectOldFiles();
   });
 
   test('restores a /boot that is a file system of its own, and full', async () => {

@@ -66,6 +66,11 @@ test('a single server undoes an update that cuts its network', async () => {
   await expectUndo('no-network');
 });
 
+test('a single server undoes an update after which its etcd does not answer', async () => {
+  await protect({});
+  await expectUndo('cannot-join');
+});
+
 test('undoes an installation that was killed', async () => {
   await protect({ script: `${update}; kill -KILL $PPID` });
   await expectUndo('interrupted');
@@ -81,4 +86,15 @@ test('refuses once a sticky unit has run its new program', async () => {
     'cause musterd-down detail database.service id 1 refusal sticky-program-ran state kept',
   );
   await sh('systemctl stop database; perl /root/undo.pl undo; test -e /usr/updated');
+});
+
+test.each([
+  ['3.5.2', 'id 1 state kept'],
+  ['3.6.0', 'detail muster-etcd.service id 1 refusal sticky-program-ran state kept'],
+])('after etcd has gone from 3.5.1 to %s, the status is: %s', async (version, expected) => {
+  await sh(`touch /run/has-cluster; cp /etc/systemd/system/database.service /etc/systemd/system/muster-etcd.service
+    printf '#!/bin/sh\\necho etcd Version: 3.5.1\\n' | install -D /dev/stdin /usr/lib/muster/etcd`);
+  await protect({ script: `sed -i s/3.5.1/${version}/ /usr/lib/muster/etcd` });
+  await sh('systemctl restart muster-etcd');
+  expect(await status()).toBe(expected);
 });

@@ -82,6 +82,7 @@ sub sync_disks {
 # - state: the phase (unprotected, installing, kept, undoing or undone), and what the guard has to know.
 # - inventory: the fingerprint of each path before the update.
 # - before, after: the two fingerprints of each path that the update has changed.
+# - editable: the changed paths that an undo leaves alone if they have changed again.
 # - sticky: the start time and the programs of each sticky unit before the update.
 sub load { return { split /\0/, read_file("$HOME/$_[0]"), -1 } }
 sub store { write_file("$HOME/$_[0]", join "\0", %{ $_[1] }) }

@@ -3,6 +3,7 @@
 my $GRUB_MENU = '/boot/grub/grub.cfg';
 my $BOOT_ENTRY = '/boot/grub/custom.cfg';
 my $BOOT_MARK = '# muster removes this file after the current update of packages.';
+my $RESCUE_OPTIONS = "panic=5 init=$HOME/run LD_LIBRARY_PATH=$RUNTIME";
 my $SECURE_BOOT = '/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c';
 
 sub has_grub { return -e $GRUB_MENU && read_file('/proc/cmdline') =~ /^BOOT_IMAGE=/ ? 1 : 0 }
@@ -30,7 +31,8 @@ sub is_on_plain_ext4 {
 # Returns the options of the running kernel on the layouts that `scripts/vm undo` covers, and else ''.
 sub boot_options {
   return '' unless $ARCHITECTURE eq 'x86_64' && read_file('/etc/os-release') =~ /^ID=debian$/m;
-  my ($options) = read_file('/proc/cmdline') =~ m{^BOOT_IMAGE=/boot/vmlinuz-\Q$KERNEL\E ([\w =.,:/@+-]+)$} or return '';
+  my $line = read_file('/proc/cmdline') =~ s/\Q$TREE\E| \Q$RESCUE_OPTIONS\E//gr;
+  my ($options) = $line =~ m{^BOOT_IMAGE=/boot/vmlinuz-\Q$KERNEL\E ([\w =.,:/@+-]+)$} or return '';
   return '' if $options =~ /(^| )(init=|-- )/ || read_file($SECURE_BOOT) =~ /\x01\z/;
   return '' if grep { !-f } "/boot/vmlinuz-$KERNEL", "/boot/initrd.img-$KERNEL", '/usr/sbin/mkinitramfs';
   return '' if (-e $BOOT_ENTRY && !owns_boot_entry()) || read_file('/boot/grub/grubenv') =~ /^next_entry=./m;
@@ -47,7 +49,7 @@ $BOOT_MARK
 if [ -f $HOME/run -a -f $TREE/boot/vmlinuz-$kernel ]; then
   menuentry 'muster: try the update once, or undo it' --id muster-update {
 $attempt
-    linux $TREE/boot/vmlinuz-$kernel $options panic=5 init=$HOME/run LD_LIBRARY_PATH=$RUNTIME
+    linux $TREE/boot/vmlinuz-$kernel $options $RESCUE_OPTIONS
     initrd $TREE/boot/initrd.img-$kernel
   }
   if [ "\$boot_once" != true ]; then set default=muster-update; fi
@@ -59,15 +61,17 @@ END
 sub permit_one_boot {
   return unless load('state')->{boot_options};
   my ($linux, $initrd) = default_commands() or return remove_boot_entry();
+  update_state(tried => $linux);
   write_file("$HOME/grubenv", substr "# GRUB Environment Block\nmuster_tried=0\n" . '#' x 1024, 0, 1024);
   # With panic=, the kernel and the initrd reboot instead of waiting at the console.
   write_boot_entry(<<"END");
     load_env -f $HOME/grubenv muster_tried
     if [ "\$muster_tried" = 0 ]; then
       set muster_tried=1
-      save_env -f $HOME/grubenv muster_tried
-      if $linux panic=5; then
-        if $initrd; then boot; fi
+      if save_env -f $HOME/grubenv muster_tried; then
+        if $linux panic=5; then
+          if $initrd; then boot; fi
+        fi
       fi
     fi
 END
@@ -80,6 +84,13 @@ sub checkpoint_journal {
   open my $root, '<', '/' or die "/: $!\n";
   my $flags = pack 'L', 0;
   ioctl $root, 0x4004662b, $flags or warn "cannot flush the journal of /: $!\n";
+}
+
+# Without the entry, the next boot would be that of a new kernel which has failed.
+sub needs_boot_entry {
+  return 0 unless is_rescue_boot() && owns_boot_entry();
+  my ($linux) = default_commands() or return 0;
+  return $linux eq (load('state')->{tried} // '') && $linux !~ /vmlinuz-\Q$KERNEL\E\s/;
 }
 
 sub remove_boot_entry {

@@ -47,14 +47,29 @@ sub last_contact {
   return { at => $at, sticky => \@sticky };
 }
 
+sub has_contact {
+  my $at = last_contact()->{at};
+  return $at && uptime() - $at < $CONTACT_SECONDS;
+}
+
+# A musterd that keeps crashing may look well in between.
+my ($restarts, $crashed_at);
+
+sub has_just_crashed {
+  my $count = unit_property('musterd.service', 'NRestarts') || 0;
+  $crashed_at = uptime() if $count > ($restarts // $count);
+  $restarts = $count;
+  return $crashed_at && uptime() - $crashed_at < $PATIENCE / 5;
+}
+
 sub own_fault {
   my ($state) = @_;
   my $contact = last_contact()->{at};
   my $musterd = unit_property('musterd.service', 'ActiveState');
   # Somebody has stopped a musterd that worked on the updated system.
   return '' if $musterd eq 'inactive' && $contact && $state->{boot} ne boot_id();
-  return 'musterd-down' if $musterd ne 'active';
-  return network_fault($state, $contact && uptime() - $contact < $CONTACT_SECONDS);
+  return 'musterd-down' if $musterd ne 'active' || has_just_crashed();
+  return network_fault($state, has_contact());
 }
 
 sub reboot {
@@ -75,12 +90,13 @@ sub guard_step {
   my $has_rebooted = $state->{boot} ne boot_id();
   if ($phase eq 'undone') {
     remove_boot_entry();
-    return $is_overdue || $state->{cause} ne 'ordered' ? 'reboot' : 'wait' unless $has_rebooted;
+    # While the leader can be reached, it decides when the cluster can spare this machine.
+    return $is_overdue || ($state->{cause} ne 'ordered' && !has_contact()) ? 'reboot' : 'wait' unless $has_rebooted;
     remove_tree($TREE, "$HOME/reserve");
     return 'end';
   }
   # An installation or an undo that still ran would hold the lock.
-  return undo('interrupted') && !last_contact()->{at} ? 'reboot' : 'wait' if $phase ne 'kept';
+  return undo('interrupted') && !has_contact() ? 'reboot' : 'wait' if $phase ne 'kept';
   if (!$state->{sticky_ran} && (my $unit = sticky_unit_that_ran())) {
     update_state(sticky_ran => $unit);
   }
@@ -89,7 +105,10 @@ sub guard_step {
     print "the updated system has booted, and is GRUB's default now\n";
   }
   # After a refusal the machine is left to the person who repairs it.
-  return $is_overdue && !$state->{cause} && undo($fault) ? 'reboot' : 'wait';
+  return 'wait' if !$is_overdue || $state->{cause};
+  return 'reboot' if undo($fault);
+  # The old kernel may bring the machine back, and does no harm to data.
+  return owns_boot_entry() && $KERNEL ne $state->{kernel} ? 'reboot' : 'wait';
 }
 
 sub guard {

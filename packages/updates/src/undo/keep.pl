@@ -150,12 +150,15 @@ sub record_changes {
   sleep 1;
   my $before = load('inventory');
   die "the list of the kept files is gone\n" unless %$before;
-  my $after = scan(packaged_paths());
+  my $packaged = packaged_paths();
+  my $after = scan($packaged);
   $after->{$_} //= has_real_parents($_) ? fingerprint($_) : '' for keys %$before;
   $before->{$_} //= '' for keys %$after;
   my @same = grep { $before->{$_} eq $after->{$_} } keys %$after;
   delete @$before{@same};
   delete @$after{@same};
+  my @editable = grep { m{^/etc/(?!ld\.so\.cache\z)} || (m{^/usr/} && !$packaged->{$_}) } keys %$after;
+  store('editable', { map { ($_ => 1) } @editable });
   store('before', $before);
   store('after', $after);
   sync_disks();

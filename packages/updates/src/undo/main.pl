@@ -80,7 +80,10 @@ sub protect {
     mkdir $HOME, 0700;
     eval { update_state(phase => 'unprotected', id => $id, refusal => $code, detail => $detail // ''); 1 } or warn $@;
   }
+  # If a package's script hangs, this process ends, systemd kills dpkg, and the guard takes over.
+  alarm 2 * 3600 unless $code;
   my $status = system { $command[0] } @command;
+  alarm 0;
   unless ($code) {
     record_changes();
     permit_one_boot() if $status == 0;
@@ -109,7 +112,9 @@ my %verbs = (
   discard => sub {
     die "an installation is under way\n" if phase() eq 'installing';
     my $lock = lock_state();
-    discard();
+    return discard() unless needs_boot_entry();
+    remove_guard();
+    print "the old kernel and files stay, because GRUB's default is still the kernel that has failed\n";
   },
 );
 my $verb = $verbs{ shift(@ARGV) // '' } or die 'the verbs are: ' . join(', ', sort keys %verbs) . "\n";

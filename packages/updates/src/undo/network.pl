@@ -38,7 +38,10 @@ sub gateways {
   return keys %gateways;
 }
 
-sub has_default_route { return read_file('/proc/net/route') =~ /^\S+\t0{8}\t/m ? 1 : 0 }
+sub has_default_route {
+  return 1 if read_file('/proc/net/route') =~ /^\S+\t0{8}\t/m;
+  return read_file('/proc/net/ipv6_route') =~ /^0{32} 00 .* (?!lo$)\S+$/m ? 1 : 0;
+}
 
 # Names are resolved beforehand, because the update may break that. A witness is a gateway that answers
 # now, on the network of the servers: one on another network would hide a broken tunnel.

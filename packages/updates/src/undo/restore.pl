@@ -24,12 +24,13 @@ sub undo_refusal {
   # An undo that has begun has to end, because half of each version is worse than either.
   return if $state->{phase} eq 'undoing';
   return ('files-damaged', "$HOME/before") if grep { !defined $before->{$_} } keys %$after;
+  return ('files-damaged', "$HOME/editable") unless -e "$HOME/editable";
   for my $path (sort keys %$after) {
     my $expected = time_and_size($before->{$path} // '') or next;
     return ('files-damaged', $path) if time_and_size(fingerprint("$TREE$path")) ne $expected;
   }
   # Other boot loaders have their own copy of the new kernel, whose modules an undo would remove.
-  my ($kernel) = sort grep { m{^/boot/vmlinu} } keys %$after;
+  my ($kernel) = sort grep { m{^/boot/vmlinu} && $after->{$_} } keys %$after;
   return ('unknown-boot-loader', $kernel) if $kernel && !$state->{has_grub};
   my $unit = $state->{sticky_ran} || sticky_unit_that_ran();
   return $unit ? ('sticky-program-ran', $unit) : ();
@@ -88,22 +89,51 @@ sub restore_path {
 # On a repetition this is also true for a path that is restored already.
 sub is_edited {
   my ($path, $after) = @_;
-  return 0 if $path !~ m{^/etc/} || $path eq '/etc/ld.so.cache' || !has_real_parents($path);
+  return 0 unless has_real_parents($path);
   my $is_half_restored = !fingerprint($path) && fingerprint("$path.muster-undo");
   return !$is_half_restored && !still_has($path, $after->{$path});
 }
 
-sub restore_files {
-  my ($before, $after) = map { load($_) } qw(before after);
-  my @paths = grep { !is_edited($_, $after) } sort keys %$after;
-  for my $path (reverse grep { !$before->{$_} } @paths) {
-    next unless has_real_parents($path);
+sub remove_paths {
+  for my $path (grep { has_real_parents($_) } reverse @_) {
     my $is_removed = is_directory(fingerprint($path)) ? rmdir $path : unlink $path;
     die "$path: $!\n" unless $is_removed || $!{ENOENT} || $!{ENOTEMPTY};
   }
-  for my $path (grep { $before->{$_} } @paths) {
+}
+
+sub restore_paths {
+  my ($before, @paths) = @_;
+  for my $path (@paths) {
     restore_path($path, $before->{$path}) if has_real_parents($path);
   }
+}
+
+# A new directory has to be emptied early if an old file or link needs its place.
+sub is_in_the_way {
+  my ($path, $before) = @_;
+  while ($path = parent($path)) {
+    return 1 if $before->{$path} && !is_directory($before->{$path});
+  }
+  return 0;
+}
+
+# The system may have to boot midway. So deleted files return first and new ones go last, and programs
+# of both versions find their libraries in between.
+sub restore_files {
+  my ($before, $after, $editable) = map { load($_) } qw(before after editable);
+  my @paths = grep { !($editable->{$_} && is_edited($_, $after)) } sort keys %$after;
+  my @new = grep { !$before->{$_} } @paths;
+  my @old = grep { $before->{$_} } @paths;
+  if (device('/boot') != device('/')) {
+    # A small partition may have no room for the kernels of both versions.
+    restore_paths($before, grep { m{^/boot/grub/} } @old);
+    remove_paths(grep { m{^/boot/} } @new);
+  }
+  remove_paths(grep { is_in_the_way($_, $before) } @new);
+  restore_paths($before, grep { !$after->{$_} || is_directory($before->{$_}) } @old);
+  restore_paths($before, grep { $after->{$_} } @old);
+  sync_disks();
+  remove_paths(@new);
   for my $path (sort keys %$after) {
     print "$path stays, because it has changed since the update\n"
       if has_real_parents($path) && !still_has($path, $before->{$path} // '');
@@ -121,7 +151,6 @@ sub undo {
   $cause = load('state')->{cause} // $cause;
   if (my @refusal = undo_refusal()) {
     update_state(phase => 'kept', cause => $cause);
-    remove_boot_entry() unless is_rescue_boot();
     print "the update has failed ($cause), but is not undone: @refusal\n";
     return 0;
   }

@@ -4,6 +4,7 @@ my $ETCD_UNIT = 'muster-etcd.service';
 my $ETCD = '/usr/lib/muster/etcd';
 # The programs of these packages only start or accompany a unit's own program.
 my @HELPER_PACKAGES = qw(bash dash coreutils rust-coreutils util-linux systemd muster podman conmon crun runc);
+my $helper_files;
 
 sub start_time { return unit_property($_[0], 'ExecMainStartTimestampMonotonic') }
 sub etcd_series { return -x $ETCD && (output_of($ETCD, '--version') // '') =~ /(\d+\.\d+)/ ? $1 : '' }
@@ -21,8 +22,8 @@ sub programs_of {
     push @paths, split /\0/, eval { read_file("$process/cmdline") } // '';
   }
   my %programs = map { ((realpath($_) // $_) => 1) } grep { m{^/(usr|opt|s?bin|lib)/.*\z} && !-d } @paths;
-  my @helpers = map { split /\n/, read_file("/var/lib/dpkg/info/$_.list") } @HELPER_PACKAGES;
-  delete @programs{ map { ($_, "/usr$_") } @helpers };
+  $helper_files //= [map { split /\n/, read_file("/var/lib/dpkg/info/$_.list") } @HELPER_PACKAGES];
+  delete @programs{ map { ($_, "/usr$_") } @$helper_files };
   return keys %programs;
 }
 
