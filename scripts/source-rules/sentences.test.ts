@@ -17,10 +17,8 @@ const otherTexts: Exceptions = {
   'cli/setup/ufw.ts': [1, 'a command line of ufw'],
   'cli/sync/git.ts': [1, "git's errors"],
   'ingress/haproxy/commands.ts': [1, "HAProxy's answer to `show acl`"],
-  'ingress/haproxy/config-file.ts': [
-    2,
-    "lines for HAProxy's file, which only look like regular expressions",
-  ],
+  'ingress/haproxy/config-file.ts': [1, 'a line for HAProxy, which only looks like a pattern'],
+  'ingress/haproxy/tables.ts': [1, 'a line for HAProxy, which only looks like a pattern'],
   'core/unit-file/systemd-findings.ts': [5, "systemd-analyze's output"],
   'host/config/config-sources.ts': [2, "the YAML parser's errors"],
   'host/machine/haproxy.ts': [1, 'the output of `haproxy -v`'],

@@ -16,6 +16,7 @@ const repository = resolve(__dirname, '../../..');
 const program = `const body = 'x'.repeat(1000);
 const server = require('http').createServer((request, response) => {
   if (request.url === '/slow') setTimeout(() => response.end(body), 25000);
+  else if (request.method === 'POST') request.resume().on('end', () => response.end(body));
   else response.end(body);
 }).listen(process.env.PORT);
 const idleMs = Number(process.env.IDLE_MS);

@@ -39,7 +39,8 @@ test.each([
   ['yes', true, undefined],
   ['all', true, true],
 ])('RouteReuse=%s', (value, gets, posts) => {
-  const [route] = unitFactsOf('a.service', textOf(`${routed};RouteReuse=${value}`)).routing.routes;
+  const { routing } = unitFactsOf('a.service', textOf(`${routed};RouteReuse=${value}`));
+  const route = routing.routes?.[0];
   expect([route?.hasReuse, route?.hasPostReuse]).toEqual([gets, posts]);
 });
 

@@ -122,6 +122,8 @@ test('all requests switch to the new version at once, and an upload to the old o
   ]);
   expect(await processes()).toMatch(/^(\d+ node \S+ v2 [12]\n?){2}$/);
   expect((await lab.musterctl(['list-units'])).stdout).not.toContain('surge');
+  // On the versions of Debian 12 and 13, the POSTs must have used shared connections.
+  if (!/version (?:2\.6|3\.0)\.\S+deb/.test(await lab.sh(1, 'haproxy -v'))) return;
   const requestLog = () => lab.sh(1, 'journalctl -u proxy -o cat -n 20');
   await untilText(requestLog, /once:host:site.test\/slot\d+ .*"POST /);
 });

@@ -1,6 +1,12 @@
 import { routeKey } from '@muster/core/routes';
 import type { RoutePath } from '@muster/core/routes';
-import { hasReuseBackend, postBackendOf, slotAvailability, slotLines } from './reuse.ts';
+import {
+  hasReuseBackend,
+  postBackendOf,
+  slotAvailability,
+  slotCapacity,
+  slotLines,
+} from './reuse.ts';
 import { backendNameOf, routeCondition } from './tables.ts';
 
 /*
@@ -50,12 +56,16 @@ export function postRoutingLines(
   return [
     'acl no-post-reuse req.fhdr(expect) -m found',
     'acl no-post-reuse req.fhdr(upgrade) -m found',
-    // A retry needs a second connection. This also limits how many requests wait for their bodies.
+    // A retry needs a second connection to a frontend.
     `acl no-post-reuse fe_conn ge ${Math.floor(maxConnections / 2)}`,
     'http-request set-var(txn.post_size) req.hdr_val(content-length) if !METH_GET !grpc !relayed !no-post-reuse',
     'acl small-post var(txn.post_size) -m int le 8192',
     ...choices,
     'acl once var(txn.once) -m found',
+    // Requests that wait for their bodies are in no backend yet, so a table counts them by route.
+    `http-request unset-var(txn.once) if once { var(txn.once),table_conn_cur(entry) ge ${slotCapacity(maxConnections)} }`,
+    'http-request track-sc0 var(txn.once) if once',
+    'stick-table type string len 256 size 100k store conn_cur',
     // HAProxy responds with 408 when this time is over, so it is as long as `timeout client`.
     'http-request wait-for-body time 5m if once',
     // HAProxy retries only a request that is whole in its buffer, which large headers can fill.

@@ -66,6 +66,11 @@ export function reuseRoutingLines(main: string, matches: string, maxConnections:
   ];
 }
 
+/** Further requests go to the main backend, which enforces the route's share of connections. */
+export function slotCapacity(maxConnections: number): number {
+  return Math.ceil(maxConnections / 10);
+}
+
 /** Returns the frontend's condition that a backend's slots can take a request, and its ACL. */
 export function slotAvailability(
   backend: string,
@@ -74,8 +79,7 @@ export function slotAvailability(
 ): { acls: string[]; condition: string } {
   return {
     acls: slotNames.map((slot) => `acl ${aclName} srv_is_up(${backend}/${slot})`),
-    // Further requests go to the main backend, which enforces the route's share of connections.
-    condition: `${aclName} { be_conn(${backend}) lt ${Math.ceil(maxConnections / 10)} }`,
+    condition: `${aclName} { be_conn(${backend}) lt ${slotCapacity(maxConnections)} }`,
   };
 }
 

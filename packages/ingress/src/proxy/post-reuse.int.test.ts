@@ -213,6 +213,21 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     expect(await isKept()).toBe(false);
   });
 
+  test('only a tenth of maxconn may wait for their bodies, also on one connection', async () => {
+    entry.records.set('route-haproxy.global', 'maxconn 50\n');
+    await entry.loaded();
+    await entry.untilReused(programs, 'once');
+    await entry.until(() => entry.log.includes('Proxy entry stopped'));
+    const session = connect(`http://${entry.address}:${entry.httpPort}`);
+    const headers = { ':method': 'POST', ':authority': 'a.test', 'content-length': 1 };
+    const streams = Array.from({ length: 8 }, () => session.request(headers).resume());
+    await entry.until(() => programs.flatMap(({ requests }) => requests).length === 3);
+    await Promise.all(streams.map((stream) => once(stream.end('x'), 'close')));
+    session.destroy();
+    expect(takeRequests().filter((request) => !request.headers.connection).length).toBe(5);
+    await entry.until(() => isKept());
+  });
+
   test('an untested version is reported, and reuses connections only for GETs', async () => {
     entry.host.pretendedVersion = '2.8.5';
     await entry.until(() => entry.records.report?.untestedVersion === '2.8.5');
