@@ -52,6 +52,7 @@ test('a sticky unit needs both the option and a storage', async () => {
     made.api.cluster.store.put(`/muster/home/${unit}`, JSON.stringify({ machine: idOf(0) }));
   };
   addSticky('db.service', 'Backup=daily');
+  addSticky('replica.service', 'Backup=no');
   addSticky('files.service', 'MachineOf=db.service');
   expect(await item('data')).toMatchObject({
     title: 'a backup of db.service',

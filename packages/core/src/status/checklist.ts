@@ -87,11 +87,12 @@ function missingDataBackups(snapshot: ClusterSnapshot): MissingItem | null {
   const sticky = [...snapshot.pins.keys()].filter((unit) => factsOf(unit).isSticky).sort();
   const withOption = sticky.filter((unit) => factsOf(unit).backup !== null);
   const covered = new Set(withOption.flatMap((unit) => unitsTiedTo(snapshot, unit)));
-  const isCompose = (unit: string): boolean =>
-    snapshot.files.get(snapshot.units.get(unit)?.hash ?? '')?.includes('[X-Compose]\n') === true;
+  const textOf = (unit: string) => snapshot.files.get(snapshot.units.get(unit)?.hash ?? '') ?? '';
+  const isCompose = (unit: string): boolean => textOf(unit).includes('[X-Compose]\n');
+  const declinesBackup = (unit: string): boolean => textOf(unit).includes('\nBackup=no\n');
   // The target of a Compose project is sticky only because its services are.
   const withoutOption = sticky.filter(
-    (unit) => !covered.has(unit) && !unit.endsWith('-compose.target'),
+    (unit) => !covered.has(unit) && !declinesBackup(unit) && !unit.endsWith('-compose.target'),
   );
   const withoutStorage = withOption.filter((unit) => !hasBackupStorage(snapshot, unit));
   if (withoutOption.length + withoutStorage.length === 0) return null;
