@@ -65,6 +65,15 @@ test('without the storage, all clients write again after a power cut, and no con
   const old = await pg.primary();
   const began = Date.now();
   await lab.kill(old);
+  // Some of these are still connecting when the proxy gives the primary up, and none may hang.
+  const statuses = await lab.sh(
+    (old % 3) + 1,
+    `. /run/credstore/shop-env
+    for i in $(seq 20); do
+      { timeout 90 /usr/lib/postgresql/*/bin/psql "$DATABASE_URL" -c ''; echo $?; } & sleep 0.7
+    done; wait`,
+  );
+  expect(statuses).toMatch(/^2(?:\n[02]){19}$/);
   await untilAllClientsWrite(machines.filter((machine) => machine !== old));
   await lab.boot(old);
   await pg.untilReplicated();

@@ -2,7 +2,6 @@
 // needs: root:ha rclone commit:58d4c967
 // suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { resolve } from 'node:path';
 import { PostgresLab } from '@muster/lab/fixtures/postgres';
 import { Lab, longLease, untilText } from '@muster/lab/lab';
 import { sh } from '@muster/lab/packages';
@@ -27,10 +26,7 @@ afterAll(async () => {
 });
 
 test('the example of 0.4.0 keeps its data and logins, and gains a URL and the archive', async () => {
-  const files = await sh(
-    'git archive --format=tgz 58d4c967:units postgres | base64',
-    resolve(__dirname, '../../../..'),
-  );
+  const files = await sh('git archive --format=tgz 58d4c967:units postgres | base64');
   await pg.sh(`echo '${files}' | base64 -d | tar -xz
     postgres/create-certificate
     musterctl apply --yes --timeout 8m postgres`);
@@ -62,7 +58,7 @@ test('an application moves here from its single database, as the guide says', as
     sed -i '/^Route\\|^Strategy/d' units/blog-web@.service
     musterctl apply --yes units
     musterctl run blog-db -- /srv/blog-postgres psql -c 'CREATE TABLE posts (id serial); INSERT INTO posts DEFAULT VALUES'`);
-  const guide = await sh('cat docs/guides/postgresql.md', resolve(__dirname, '../../../..'));
+  const guide = await sh('cat docs/guides/postgresql.md');
   const [, commands = 'false'] =
     /## Move from the single database.*?```sh\n(.*?)```/s.exec(guide) ?? [];
   await pg.sh(commands.replace('musterctl apply', '$& --yes'));
