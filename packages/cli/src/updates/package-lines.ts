@@ -66,7 +66,10 @@ function undoAbility({ packages }: Row): string | null {
       : `; refused once ${shortList(stickyUnits)} has run a changed program`;
   if (state === 'kept') return `the old files are kept${limit}`;
   if (state !== 'none') return null;
-  return `packages, ${bootsOnce ? 'and also' : 'but not'} a system that fails to boot${limit}`;
+  const boot = bootsOnce
+    ? 'and also a system that fails to boot'
+    : 'but not a system that fails to boot, and a new kernel only with GRUB';
+  return `packages, ${boot}${limit}`;
 }
 
 function leftOutLines({ skipped = [] }: Rollout, rows: readonly Row[]): string[] {
