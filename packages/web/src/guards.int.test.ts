@@ -235,6 +235,6 @@ test('bad arguments get one sentence and their exit status', async () => {
   await expect(open([], missing)).rejects.toThrow(/status 3: .*cannot reach/);
 });
 
-test('the page is at most 40 KB', async () => {
-  expect(await pageBytes(site.web.link)).toBeLessThanOrEqual(40_000);
+test('the page is at most 45 KB', async () => {
+  expect(await pageBytes(site.web.link)).toBeLessThanOrEqual(45_000);
 });

@@ -272,7 +272,7 @@ test('the cluster shows its precautions, certificates and idle updates', async (
   const packages = { frozenAt: Date.now(), state: 'ready', plan, keptBack: ['podman'] } as const;
   cluster.setMachine(1, { system: { ...system, packages } });
   await routed.snapshot();
-  expect((await page.reload())?.headers()['content-encoding']).toBe('br');
+  await page.reload();
   await page.getByText('1 pending package, 1 for security').click();
   await sees(page, '.systems', /libssl3 3.0.1 → 3.0.2 left out: podman .*window: \w+ until Sat/);
   await sees(page, '.precautions', /Firewall not in effect on .*fra-01/);

@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { usageHistoryShape } from '@muster/core';
 import { createClock } from '@muster/host';
@@ -12,6 +13,8 @@ export interface SamplerCost {
   readonly cpuMs: number;
   readonly keptBytes: number;
   readonly rssBytes: number;
+  /** The part of the RSS that is not mapped from files, such as Node's compiler. */
+  readonly privateBytes: number;
   /** The number of projects that have a value in each interval. */
   readonly fullHistories: number;
 }
@@ -34,7 +37,8 @@ async function settledMemory() {
   await sleep(1000);
   globalThis.gc?.();
   const { heapUsed, arrayBuffers, rss } = process.memoryUsage();
-  return { kept: heapUsed + arrayBuffers, rss };
+  const kib = /^RssAnon:\s*(\d+)/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
+  return { kept: heapUsed + arrayBuffers, rss, anonymous: Number(kib) * 1024 };
 }
 
 async function measure(): Promise<SamplerCost> {
@@ -71,6 +75,7 @@ async function measure(): Promise<SamplerCost> {
     cpuMs: (user + system) / 1000 / timedSamples,
     keptBytes: after.kept - before.kept,
     rssBytes: after.rss - before.rss,
+    privateBytes: after.anonymous - before.anonymous,
     fullHistories: units.filter((unit) => !sampler.history.read(now, unit).cpus.includes(null))
       .length,
   };

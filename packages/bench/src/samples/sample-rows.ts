@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { longLease } from '@muster/lab/lab';
@@ -8,6 +9,10 @@ import type { SamplerCost } from './main.ts';
 const services = 300;
 const megabytes = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`;
 
+function mallocSettings(): string[] {
+  return readFileSync('packaging/musterd.service', 'utf8').match(/MALLOC_\w+=\d+/g) ?? [];
+}
+
 /** Measures the cost of the 24-hour history on a machine with 300 services. */
 export async function sampleRows(lab: Lab, add: AddRows): Promise<void> {
   const cluster = await Cluster.up(1, longLease, lab);
@@ -16,6 +21,8 @@ export async function sampleRows(lab: Lab, add: AddRows): Promise<void> {
   const { pid, id } = await lab.machine(1);
   const [endpoint = ''] = (await lab.status()).endpoints;
   const program = [
+    'env',
+    ...mallocSettings(),
     process.execPath,
     '--expose-gc',
     '--max-semi-space-size=2',
@@ -33,7 +40,7 @@ export async function sampleRows(lab: Lab, add: AddRows): Promise<void> {
     },
     {
       what: `samples of ${services} services: memory after a day`,
-      measured: `${megabytes(cost.keptBytes)} of heap and buffers, ${megabytes(cost.rssBytes)} of RSS`,
+      measured: `${megabytes(cost.keptBytes)} of heap and buffers, ${megabytes(cost.rssBytes)} of RSS (${megabytes(cost.privateBytes)} private)`,
       ...common,
     },
   );

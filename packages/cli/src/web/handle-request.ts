@@ -146,11 +146,10 @@ async function readJson(req: IncomingMessage, maxBodyBytes = maxBytes.usual): Pr
 }
 
 function sendFile({ headers }: IncomingMessage, res: ServerResponse, file: WebAsset): void {
-  const accepted = (headers['accept-encoding'] ?? '').split(',').map((each) => each.trim());
+  const takesGzip = /\bgzip\s*(?:,|$)/.test(headers['accept-encoding'] ?? '');
   res.setHeader('Content-Type', `${file.type}; charset=utf-8`);
-  if (accepted.includes('br')) res.setHeader('Content-Encoding', 'br').end(file.brotli);
-  else if (accepted.includes('gzip')) res.setHeader('Content-Encoding', 'gzip').end(file.gzipped);
-  else res.end(file.text);
+  if (takesGzip) res.setHeader('Content-Encoding', 'gzip');
+  res.end(takesGzip ? file.gzipped : file.text);
 }
 
 function sendJson(res: ServerResponse, body: object, status = 200): void {

@@ -1,4 +1,4 @@
-import { brotliCompressSync, brotliDecompressSync, gzipSync } from 'node:zlib';
+import { brotliDecompressSync, gzipSync } from 'node:zlib';
 import { CommandFailedError } from '../args/errors.ts';
 
 /** Set by the build: the result of `buildPage` in scripts/build/build-page.mjs. */
@@ -8,7 +8,6 @@ export interface WebAsset {
   readonly type: string;
   readonly text: string;
   readonly gzipped: Buffer;
-  readonly brotli: Buffer;
 }
 
 /** Returns the files of the page by the path of their URL. */
@@ -20,9 +19,6 @@ export function webAssets(): ReadonlyMap<string, WebAsset> {
     brotliDecompressSync(Buffer.from(MUSTER_PAGE, 'base64')).toString(),
   );
   return new Map(
-    files.map(({ path, type, text }) => [
-      path,
-      { type, text, gzipped: gzipSync(text), brotli: brotliCompressSync(text) },
-    ]),
+    files.map(({ path, type, text }) => [path, { type, text, gzipped: gzipSync(text) }]),
   );
 }

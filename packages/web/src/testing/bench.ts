@@ -91,7 +91,7 @@ async function measure(browser: Browser, machines: number): Promise<Row[]> {
       'ms',
     );
     if (machines < 1000)
-      return [row('page, all files, Brotli', (await pageBytes(web.link)) / 1000, 'KB'), verdict];
+      return [row('page, all files, gzip', (await pageBytes(web.link)) / 1000, 'KB'), verdict];
     const lists = row('lists of the latter, gzip', (await takeListBytes(page)) / 1000, 'KB');
     return [
       verdict,
