@@ -13,7 +13,7 @@ END
   if [[ $1 == uefi ]]; then
     mkfs.vfat /dev/vda2
     mount --mkdir /dev/vda2 /boot/efi
-    echo '/dev/vda2 /boot/efi vfat defaults 0 0' >>/etc/fstab
+    echo '/dev/vda2 /boot/efi vfat x-systemd.device-timeout=10min 0 0' >>/etc/fstab
     grub-install --target=x86_64-efi --no-nvram --force-extra-removable
   else
     grub-install --target=i386-pc /dev/vda
