@@ -83,4 +83,4 @@ async function measure(): Promise<SamplerCost> {
 
 void measure()
   .then((cost) => process.stdout.write(JSON.stringify(cost)))
-  .finally(() => registry.close());
+  .finally(() => void registry.close());

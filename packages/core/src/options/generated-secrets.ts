@@ -13,9 +13,9 @@ export interface GeneratedSecret {
   /** The value, with placeholders such as `{random}`. */
   readonly template: string;
   /** The common name in `{keypair:NAME}`. */
-  readonly commonName?: string;
+  readonly commonName?: string | undefined;
   /** The secret from which `{certificate}` is taken. */
-  readonly certificateFrom?: string;
+  readonly certificateFrom?: string | undefined;
 }
 
 /** Reads `GenerateSecret=NAME [TEMPLATE]`. Lines with the same name are the lines of one value. */

@@ -14,7 +14,7 @@ export class TunnelError extends MusterError {
   readonly code = 'tunnel';
 }
 
-export interface TunnelConfig {
+interface TunnelConfig {
   readonly stage: TunnelStage;
   readonly address: string;
   /** The other machines. */
