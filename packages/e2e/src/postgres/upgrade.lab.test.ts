@@ -42,6 +42,22 @@ test('the example of 0.4.0 keeps its data and logins, and gains a URL and the ar
   expect((await pg.audit()).lost).toEqual([]);
 });
 
+test('the proxy admits a public address only if that is its own machine', async () => {
+  const connectFrom = (machine: number) =>
+    lab.sh(
+      machine,
+      `. /run/credstore/shop-env; psql "$DATABASE_URL?host=192.0.2.1" -Atc 'SELECT user' 2>&1 || true`,
+    );
+  const device = `$(ip -o address show scope global | awk '{ print $2; exit }')`;
+  for (const machine of [1, 2])
+    await lab.sh(machine, `ip address add 192.0.2.${machine}/24 dev ${device}`);
+  const [own, other] = [await connectFrom(1), await connectFrom(2)];
+  for (const machine of [1, 2])
+    await lab.sh(machine, `ip address del 192.0.2.${machine}/24 dev ${device}`);
+  expect(own).toBe('shop');
+  expect(other).toMatch(/closed the connection|reset by peer/);
+});
+
 test('set-url changes the password, but not the URL of another database', async () => {
   const old = await pg.sh('. /run/credstore/shop-env; echo "$DATABASE_URL"');
   await pg.sh('musterctl stop writer; postgres/set-url shop');
