@@ -132,7 +132,7 @@ test('a missing segment causes a backup, and damage is reported until it is disc
   await pg.sh(stopTimers);
   await maintainArchive(pg);
   const segments = `$(ls pg/archive/pg/*/*/*.zst | tail -n 1)`;
-  await sh(`rm ${segments}; truncate -s 100 pg/backup/pg/*F/bundle/1`, storage.directory);
+  await sh(`rm ${segments}; shred --exact -n 1 pg/backup/pg/*F/bundle/1`, storage.directory);
   await storage.start();
   expect(await maintainArchive(pg)).toMatch(/Taking a diff backup.*lacks files/s);
   expect(await maintainArchive(pg, '--verify')).toMatch(/Taking a full backup.*is damaged/s);
