@@ -37,7 +37,7 @@ try_isolation() {
   if has_worker; then try_isolation_in_tunnel; fi
   on 1 -n "$PROBE try udp/127.0.0.1/8101 >/dev/null"
   wait_for 300 'the service of the socket' on 1 -n "test -s $WATCHED/socket"
-  is_same 'a socket to a foreign and an own port' "$(on 1 -n "xargs <$WATCHED/socket")" 'refused open'
+  is_same 'a socket to a foreign and an own port' "$(on 1 -n "xargs <$WATCHED/socket")" 'udp4 refused open'
   pid=$(property shut-web MainPID)
   ((pid > 0)) || die 'the service that watches the foreign port has ended'
   disturb_rules
