@@ -158,13 +158,25 @@ test('a machine that never returns is excused only for a while, and can be given
   expect((await cluster.rollout())?.pending).toEqual(['m2', 'm3']);
 });
 
-test('[nightly] a version that was taken back is not tried again, but a later one is', async () => {
+/** Backdates the last freeze, because simulating six hours takes minutes. */
+async function skipToNextFreeze(): Promise<void> {
+  const stored = (await cluster.snapshot()).packageUpdates.get('default');
+  if (stored === undefined) throw new Error('the group installs no packages');
+  const older = { ...stored, frozenAt: stored.frozenAt - 6 * 60 * minuteMs };
+  await cluster.call(({ units }) =>
+    units.writePackageUpdates('default', older, stored.modRevision),
+  );
+  await cluster.run(minuteMs);
+  expect((await cluster.rollout())?.frozenAt).toBeGreaterThan(stored.frozenAt);
+}
+
+test('a version that was taken back is not tried again, but a later one is', async () => {
   await begin('2-failing', 2);
   await untilUndo('done');
-  await cluster.clock.advance(6.1 * 60 * minuteMs);
+  await skipToNextFreeze();
   expect([cluster.installers, (await cluster.problems()).length]).toEqual([['m1'], 1]);
   cluster.archive.set('app', '3');
-  await cluster.clock.advance(5.8 * 60 * minuteMs);
+  await skipToNextFreeze();
   await cluster.untilStage('done');
   expect([cluster.having('3').length, await cluster.problems()]).toEqual([2, []]);
 });
