@@ -53,6 +53,7 @@ try_failed_updates() {
 
 try_good_update() {
   guest update 93 none &>>"$DIR/m1.log"
+  expect_text "$(undo_program status)" 'id 93 state kept'
   cut_power
   expect_text "$(on 1 -n cat /proc/cmdline)" BOOT_IMAGE=/boot/vmlinuz-93
   wait_for 120 'the guard to accept the boot' on 1 'journalctl -b -t muster-update-guard | grep -q "has booted"'
@@ -72,8 +73,9 @@ try_refused_undo() {
 }
 
 try_undo() {
-  local firmware=${1:-}
-  [[ $# == 1 && $firmware =~ ^(bios|uefi)$ ]] || misuse 'undo needs bios or uefi'
+  local firmware=${1:-} part=${2:-all}
+  [[ $* =~ ^(bios|uefi)( (failed|refused|good))?$ ]] ||
+    misuse 'undo needs bios or uefi, and takes one of the parts failed, refused and good'
   prepare_image
   NETWORK+=-$firmware
   DIR+=/$firmware
@@ -85,9 +87,9 @@ try_undo() {
   trap 'disconnect; monitor 1 quit; ip netns delete "$NETWORK"' EXIT
   boot_with_grub "$firmware"
   say "undo: Debian's GRUB boots with $firmware ($SECONDS s)"
-  try_failed_updates
-  try_refused_undo
-  try_good_update
+  if [[ $part =~ all|failed ]]; then try_failed_updates; fi
+  if [[ $part =~ all|refused ]]; then try_refused_undo; fi
+  if [[ $part =~ all|good ]]; then try_good_update; fi
   trap - EXIT
   machines_down
   say 'undo: passed'

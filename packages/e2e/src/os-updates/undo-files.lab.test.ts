@@ -96,6 +96,11 @@ test('undoes a failed update without libc, on a full disk, and although it is ki
   expect(await inside("find / -xdev -name '*muster*'")).toBe('');
 });
 
+test("dpkg's scratch file from before a power cut is no unfinished installation", async () => {
+  await inside('touch /var/lib/dpkg/updates/tmp.i');
+  expect(await inside('perl /root/undo.pl ability')).toBe('boots-once no');
+});
+
 test('leaves data, accounts and later edits in /etc', async () => {
   await protect(`${failingUpdate}; useradd newcomer
     echo data | tee /var/lib/data /opt/sample/data /usr/local/data /usr/share/upload /usr/src/log
@@ -157,7 +162,7 @@ describe('[nightly] variations', () => {
 
   test("undoes Debian's next libc6, OpenSSH and systemd, killed and on a full disk", async () => {
     const proxy = await sh("bash -c '. scripts/debian-mirror.sh; debian_proxy'");
-    const apt = `http_proxy=${proxy} apt-get -qq --no-install-recommends -o Acquire::Languages=none`;
+    const apt = `http_proxy=${proxy} apt-get -qq --no-install-recommends -o Acquire::Languages=none -o Acquire::Check-Valid-Until=false`;
     await inside(`${apt} update; ${apt} install openssh-server
       sed -i s/trixie/forky/ /etc/apt/sources.list; ${apt} update; ${listFiles} >/root/before`);
     const names = 'libc6 openssh-server systemd';

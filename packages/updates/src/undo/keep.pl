@@ -79,7 +79,8 @@ sub keep_refusal {
   }
   return 'no-space' if free_bytes() < $MIN_FREE_BYTES;
   my $is_unfinished = read_file('/var/lib/dpkg/status') =~ /^Status: .* (?:half-\S+|unpacked)$/m;
-  return 'dpkg-unfinished' if $is_unfinished || entries('/var/lib/dpkg/updates');
+  # Only the numbered files are dpkg's journal. A power cut can leave its scratch file tmp.i there too.
+  return 'dpkg-unfinished' if $is_unfinished || grep { m{/\d+\z} } entries('/var/lib/dpkg/updates');
   return;
 }
 
