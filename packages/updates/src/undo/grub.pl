@@ -64,13 +64,14 @@ sub permit_one_boot {
   update_state(tried => $linux);
   write_file("$HOME/grubenv", substr "# GRUB Environment Block\nmuster_tried=0\n" . '#' x 1024, 0, 1024);
   # With panic=, the kernel and the initrd reboot instead of waiting at the console.
+  # If UEFI refuses the kernel, "boot" returns, and loading another one would crash GRUB.
   write_boot_entry(<<"END");
     load_env -f $HOME/grubenv muster_tried
     if [ "\$muster_tried" = 0 ]; then
       set muster_tried=1
       if save_env -f $HOME/grubenv muster_tried; then
         if $linux panic=5; then
-          if $initrd; then boot; fi
+          if $initrd; then boot; reboot; fi
         fi
       fi
     fi
