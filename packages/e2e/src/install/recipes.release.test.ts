@@ -15,7 +15,7 @@ const machines = [1, 2, 3];
 const lab = new Lab();
 const test = sequenceIn(lab);
 /** These are the placeholders of the pages, with what the lab has in their place. */
-const words = new Map([['REGISTRY', registry]]);
+const words = new Map<string, string>();
 
 /** Each recipe is in this guide, from the first heading with this word on. */
 const recipes = {
@@ -176,7 +176,9 @@ test('the containers of the Compose file find each other, and have a name in the
     `podman pull -q ${registry}/web:db; podman push -q ${registry}/web:db ${registry}/db:1`,
   );
   await copyFiles('compose', ['wiki/compose.yaml']);
-  await work(block('compose', 'musterctl'));
+  await putFiles(lab, 1, { '/srv/wiki/.env': 'DB_PASSWORD=sword\n' });
+  const [apply = ''] = block('compose', '$ musterctl apply').split('\n');
+  await work(`musterctl lint wiki\n${apply.replace('$ ', '')}`);
   const ask = 'curl -sS -m 5 -w "%{remote_ip}" wiki-web.muster:8080';
   for (const machine of machines) await untilText(() => lab.sh(machine, ask), /^1\n10\.0\.0\.\d$/);
   expect(await work('ssh wiki-web.muster podman exec systemd-wiki-web busybox wget -qO- db')).toBe(

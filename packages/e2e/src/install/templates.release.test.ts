@@ -194,10 +194,12 @@ test('Django gets PostgreSQL, and a Redis that can be restored', async () => {
   expect(await work('wiki', curl)).toBe('version 2 postgresql 0');
   expect(await work('wiki', `${curl}/static/admin/css/base.css`)).toContain('body');
   const redis = 'musterctl run wiki-redis -- /srv/wiki-redis cli';
+  const saved = await work('wiki', `${redis} set a saved; musterctl data backup wiki-redis`);
+  // The latest snapshot could be an automatic one with the later value.
+  const [, id] = /as the snapshot (\w+)/.exec(saved) ?? [];
   await work(
     'wiki',
-    `${redis} set a saved; musterctl data backup wiki-redis
-    ${redis} set a later; musterctl data restore --yes wiki-redis`,
+    `${redis} set a later; musterctl data restore --yes --snapshot ${id} wiki-redis`,
   );
   expect(await work('wiki', `${redis} get a`)).toBe('saved');
 });
