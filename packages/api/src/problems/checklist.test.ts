@@ -1,3 +1,4 @@
+import { missingSetupOf } from '@muster/core';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import { idOf, MadeUpCluster } from '../testing/made-up-cluster.ts';
 import { RoutedCluster } from '../testing/routed-cluster.ts';
@@ -16,16 +17,21 @@ async function read(): Promise<ClusterProblemsBody> {
 const item = async (wanted: string) => (await read()).notSetUp?.find(({ code }) => code === wanted);
 const patch = (path: string, body: object) => made.api.request('PATCH', path, { body });
 
-test('a new cluster lacks several things, and none of them is a problem', async () => {
+test('a cluster that was set up by hand lacks only what it can have, which is no problem', async () => {
   expect(await read()).toMatchObject({
     total: 0,
-    notSetUp: [
-      { code: 'alerts' },
-      { code: 'backups' },
-      { code: 'firewall' },
-      { code: 'encryption' },
-    ],
+    notSetUp: [{ code: 'alerts' }],
   });
+});
+
+test.each([
+  [true, ['alerts', 'backups', 'firewall', 'encryption']],
+  [false, ['alerts', 'firewall']],
+])('after init, a cluster with managesEtcd=%s lacks %j', async (managesEtcd, codes) => {
+  await read();
+  const snapshot = (await made.api.cluster.units.cluster()).snapshot();
+  const items = missingSetupOf(snapshot, Date.now(), { hasAuthority: true, managesEtcd });
+  expect(items.map(({ code }) => code)).toEqual(codes);
 });
 
 test('a heartbeat alone is no receiver of alerts', async () => {
@@ -56,7 +62,7 @@ test('a sticky unit needs both the option and a storage', async () => {
   addSticky('files.service', 'MachineOf=db.service');
   expect(await item('data')).toMatchObject({
     title: 'a backup of db.service',
-    remedy: expect.stringContaining('--backup'),
+    remedy: expect.stringContaining('credential set PROJECT-backup.env'),
   });
   addSticky('wiki.service', '');
   expect(await item('data')).toMatchObject({
@@ -66,6 +72,7 @@ test('a sticky unit needs both the option and a storage', async () => {
 });
 
 test('items are dismissed by their codes, until the list is emptied', async () => {
+  new RoutedCluster(made).startProxies();
   const dismissedAfter = async (body: object) => {
     await patch('/v1/cluster', body);
     return (await read()).notSetUp
@@ -75,7 +82,7 @@ test('items are dismissed by their codes, until the list is emptied', async () =
   expect((await patch('/v1/cluster', { dismiss: ['alert'] })).status).toBe(400);
   expect(await dismissedAfter({ dismiss: ['alerts'] })).toEqual(['alerts']);
   expect(await dismissedAfter({ placement: 'pack' })).toEqual(['alerts']);
-  expect(await dismissedAfter({ dismiss: ['all'] })).toHaveLength(4);
+  expect(await dismissedAfter({ dismiss: ['all'] })).toEqual(['certificates', 'alerts']);
   expect(await dismissedAfter({ dismiss: [] })).toEqual([]);
 });
 

@@ -1,5 +1,5 @@
 import { conditionOf, missingSetupOf } from '@muster/core';
-import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
+import type { ClusterSnapshot } from '@muster/core';
 import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 import type { ClusterProblemsBody } from '@muster/protocol';
@@ -76,7 +76,7 @@ function isTimeless({ bundles, routes, proxies, states, maintenance }: ClusterSn
 
 function renderProblems(
   { snapshot, now, silentSince, survey, judged: { stuck } }: Omit<Rendered, 'text'>,
-  explainer: PlacementExplainer,
+  { explainer, access, backups }: ApiContext,
 ): ClusterProblemsBody {
   const all = findClusterProblems({ snapshot, now, silentSince, survey }, explainer, stuck);
   const problems = all
@@ -95,7 +95,10 @@ function renderProblems(
     revision: snapshot.revision,
     total: all.length,
     causes: problems,
-    notSetUp: missingSetupOf(snapshot, now),
+    notSetUp: missingSetupOf(snapshot, now, {
+      hasAuthority: access !== undefined,
+      managesEtcd: backups !== undefined,
+    }),
     ...quorum,
     ...silence,
   };
@@ -125,7 +128,7 @@ function textOf(
     kept.survey === survey;
   if (isSame && (Math.abs(now - kept.now) < keptMs || isTimeless(snapshot))) return kept.text;
   const input = { snapshot, now, silentSince, survey, judged };
-  const text = toJsonBuffer(renderProblems(input, explainer));
+  const text = toJsonBuffer(renderProblems(input, context));
   byView.set(snapshot.units, { ...input, text });
   return text;
 }

@@ -105,3 +105,12 @@ test.each([
   await client.setUpdates('default', { install: null });
   expect((await read('/v1/causes')).causes).toEqual([]);
 });
+
+test('a destroyed sticky unit is not named as a limit of the rollback', async () => {
+  await client.setUpdates('default', { install: 'all' });
+  made.addUnit('db.service', 1, { fleet: 'Sticky=yes' });
+  for (const unit of ['db.service', 'destroyed.service'])
+    made.api.cluster.store.put(`/muster/home/${unit}`, JSON.stringify({ machine: idOf(1) }));
+  await report({ undo: { state: 'none' } });
+  expect((await read('/v1/updates')).machines[1].packages.undo.stickyUnits).toEqual(['db.service']);
+});

@@ -106,8 +106,10 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
   return { packages, state: mayBeCurrent ? 'unknown' : 'waiting', why };
 }
 
-function stickyUnitsOn({ pins }: ClusterSnapshot, id: string): string[] {
-  return [...pins.values()].flatMap(({ unit, machine }) => (machine === id ? unit : [])).sort();
+function stickyUnitsOn({ pins, units }: ClusterSnapshot, id: string): string[] {
+  return [...pins.values()]
+    .flatMap(({ unit, machine }) => (machine === id && units.has(unit) ? unit : []))
+    .sort();
 }
 
 /** The leader's reason replaces these for a machine that it is going to update. */

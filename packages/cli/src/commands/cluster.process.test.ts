@@ -1,4 +1,4 @@
-import { useCliCluster } from '../testing/cli-cluster.ts';
+import { simple, useCliCluster } from '../testing/cli-cluster.ts';
 import type { Ended } from '../testing/cli-cluster.ts';
 
 const cli = useCliCluster();
@@ -41,3 +41,11 @@ test.each(['placement=tight', 'rebalance=always', 'pack', 'placement=', 'ttl=8']
     expect((await musterctl('cluster')).out).toMatch(/^placement=spread /);
   },
 );
+
+test('a cluster that cannot have the firewall refuses it before the question', async () => {
+  cli().unitFile('web.service', `${simple}[X-Fleet]\nPorts=8080\n`);
+  await musterctl('submit', 'web.service');
+  const shown = await cli().onTerminal('musterctl', ['cluster', 'set', 'firewall=on'], {}, 'n\n');
+  expect(shown).toContain('so it has no firewall');
+  expect(shown).not.toContain('WILL CLOSE');
+});

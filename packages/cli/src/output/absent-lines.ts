@@ -1,5 +1,6 @@
 import { pluralize } from '@muster/core';
 import type { AbsentMachineBody, BrakeBody, UnitBody } from '@muster/protocol';
+import { withHostNames } from './machine-label.ts';
 
 /** The maximum number of units that are listed for a machine. */
 const maxListedUnits = 10;
@@ -30,7 +31,7 @@ export function absentMachineLines(
 
 function absentLine({ id, units, isHeldBack, loss }: AbsentMachineBody): string {
   return [
-    `${id}: ${countOf(units)}`,
+    `${withHostNames(id)}: ${countOf(units)}`,
     ...(isHeldBack ? ['held back'] : []),
     ...(loss === null ? [] : [lossText(loss)]),
   ].join(', ');
@@ -52,7 +53,7 @@ export function lostMachineUnitLines(
   });
   const more = units.length - named.length;
   return [
-    `Machine ${id} has ${countOf(units.length)}${units.length === 0 ? '.' : ':'}`,
+    `Machine ${withHostNames(id)} has ${countOf(units.length)}${units.length === 0 ? '.' : ':'}`,
     ...named,
     ...(more > 0 ? [`  and ${more} more`] : []),
   ];

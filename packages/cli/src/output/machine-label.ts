@@ -37,6 +37,12 @@ export function withMachineLabels(text: string, machineOf = machineLabeler([])):
   return text.replace(/\b[0-9a-f]{32}\b/g, machineOf);
 }
 
+/** Replaces the machine ids in a text by host names, except where scripts may read the whole ids. */
+export function withHostNames(text: string): string {
+  if (hostNameUse !== 'everywhere') return text;
+  return withMachineLabels(text, (id) => hostNames.get(id) ?? id);
+}
+
 /** Makes a text from the cluster ready to print: labels its machines and escapes its controls. */
 export function labelAndEscape(text: string, machineOf = machineLabeler([])): string {
   return escapeControls(withMachineLabels(text, machineOf));

@@ -1,5 +1,5 @@
 import type { UnitWriteResultBody, WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
-import { machineLabel } from '../output/machine-label.ts';
+import { machineLabel, withHostNames } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
 
 type ChangeVerb = 'load' | 'start' | 'stop' | 'unload' | 'restart' | 'destroy';
@@ -58,7 +58,9 @@ export function textReporter(terminal: Terminal, replaces: boolean): UnitReporte
     },
     timedOut: (pending, until) => {
       for (const { unit, why } of pending.slice(0, maxNamed)) {
-        terminal.printError(`timed out waiting for unit ${unit} to report state ${until}: ${why}`);
+        terminal.printError(
+          `timed out waiting for unit ${unit} to report state ${until}: ${withHostNames(why)}`,
+        );
       }
       if (pending.length > maxNamed) {
         terminal.printError(`and for ${pending.length - maxNamed} more`);

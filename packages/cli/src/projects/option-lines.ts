@@ -29,6 +29,12 @@ export function optionChangeLines(
     option.after.map(escapeControls),
   );
   if (gone.length + come.length === 0) return [`${name} has moved within the file${end}`];
+  if (withoutSecretHashes(gone) === withoutSecretHashes(come)) {
+    const changed = come.filter((value, i) => value !== gone[i]);
+    return changed.map(
+      (value) => `${secretPurpose(option.section, value)} changes; the value is secret${end}`,
+    );
+  }
   if (gone.length <= 1 && come.length <= 1) {
     const line = `${name}${changeText(gone[0], come[0])}`;
     if (line.length <= shortChange) return [`${line}${end}`];
@@ -42,6 +48,17 @@ export function optionChangeLines(
     return shown.map((value) => `  ${sign} ${value}`);
   };
   return [`${name}${end}`, ...valueLines('-', gone, come), ...valueLines('+', come, gone)];
+}
+
+/** The name of a Compose project's secret ends with a hash of its value. */
+function withoutSecretHashes(values: readonly string[]): string {
+  return values.join('\n').replace(/(?<=\.compose-)[0-9a-f]{12}\b/g, 'HASH');
+}
+
+/** Most variables of a service share one secret, so the plan cannot tell which of them changes. */
+function secretPurpose(section: string, value: string): string {
+  if (section === 'Service') return 'a variable in the command or health check';
+  return /,target=([^,]+)/.exec(value)?.[1] ?? 'a variable from .env, env_file or the shell';
 }
 
 function changeText(gone: string | undefined, come: string | undefined): string {

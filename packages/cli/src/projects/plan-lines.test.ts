@@ -188,3 +188,26 @@ test('a plan shows skipped jobs, and left instances that get a new file', () => 
     'Plan 8d1f03a: 1 new, 1 restarted',
   ]);
 });
+
+test('the advice of a check has the syntax of a Compose file', () => {
+  const all = changes('wiki-web', { lacksCheck: true, path: 'wiki/compose.yaml' });
+  expect(planWarningLines({ changes: all })).toEqual([
+    expect.stringMatching(/"Check: tcp" in x-muster, .*"Check: none"/),
+  ]);
+});
+
+test.each([
+  ['Container', '/run/credstore/NAME', 'a variable from .env, env_file or the shell'],
+  ['Service', '/run/credstore/NAME', 'a variable in the command or health check'],
+  ['Container', 'NAME,type=env,target=KEY', 'KEY'],
+  ['Container', 'NAME,target=/run/secrets/key,mode=0400', '/run/secrets/key'],
+])('a new Compose secret in [%s] %s is described in words', (section, value, what) => {
+  const named = (digit: string) => value.replace('NAME', `wiki-db.compose-${digit.repeat(12)}`);
+  const linesOf = (after: string) =>
+    optionChangeLines(
+      { ...option([named('a')], [after]), section },
+      { isFull: true, isRestarted: true },
+    );
+  expect(linesOf(named('b'))).toEqual([`${what} changes; the value is secret  (a:2)`]);
+  expect(linesOf(`${named('b')},uid=1`).join()).toContain('uid=1');
+});

@@ -68,11 +68,15 @@ export function planWarningLines({ changes }: Pick<PlanWithLocations, 'changes'>
   const warnings = groupInOrder(all, ({ text }) => text).map((group) =>
     escapeControls(`warning: ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
   );
-  const unchecked = changes.filter(({ lacksCheck }) => lacksCheck === true).map(({ unit }) => unit);
+  const unchecked = changes.filter(({ lacksCheck }) => lacksCheck === true);
   if (unchecked.length === 0) return warnings;
-  const advice =
-    'with Check=/up or Check=tcp in [X-Fleet], a restart drops no request and a bad version is rolled back; Check=none hides this note';
-  return [...warnings, escapeControls(`note: ${shortNameList(unchecked)}: ${advice}`)];
+  const isCompose = unchecked.every(({ path }) => /(?<!(?:^|\/)muster)\.ya?ml$/i.test(path ?? ''));
+  const [check, none] = isCompose
+    ? ['"Check: /up" or "Check: tcp" in x-muster', '"Check: none"']
+    : ['Check=/up or Check=tcp in [X-Fleet]', 'Check=none'];
+  const advice = `with ${check}, a restart drops no request and a bad version is rolled back; ${none} hides this note`;
+  const names = shortNameList(unchecked.map(({ unit }) => unit));
+  return [...warnings, escapeControls(`note: ${names}: ${advice}`)];
 }
 
 function summaryLine(plan: PlanWithLocations, sections: readonly PlanSection[]): string {

@@ -1,4 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ApiError } from '@muster/client';
+import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import { isIpNetwork } from '@muster/core/routes';
 import type { FirewallBody, FirewallPatch } from '@muster/protocol';
@@ -33,6 +35,7 @@ export async function setFirewall(
   const client = connect();
   const before = await client.firewall();
   if (patch.isOn === true && before.isOn !== true && before.units.some(({ closed }) => closed[0])) {
+    if (terminal.canPrompt) await assertCanHaveFirewall(client);
     terminal.printError(portTable(before, 'WILL CLOSE').join('\n'));
     await confirm(terminal, options, "Close these ports to all but the cluster's machines?");
   }
@@ -50,6 +53,16 @@ export async function setFirewall(
     terminal.printError(escapeControls(`${hostname}: ${problem ?? 'its musterd does not react'}`));
   if (late().length > 0)
     throw new CommandFailedError('the setting is stored, but these machines have not applied it');
+}
+
+/** Spares the user a question whose answer musterd would refuse. The write reports other errors. */
+async function assertCanHaveFirewall(client: ApiClient): Promise<void> {
+  await client.certificates().catch((error: unknown) => {
+    if (error instanceof ApiError && error.code === 'no-authority')
+      throw new CommandFailedError(
+        'this cluster was not made by "musterctl init", so it has no firewall',
+      );
+  });
 }
 
 export function firewallLines(firewall: FirewallBody): string[] {

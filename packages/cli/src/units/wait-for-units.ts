@@ -2,6 +2,7 @@ import { pluralize } from '@muster/core';
 import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
+import { withHostNames } from '../output/machine-label.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { fetchInvocationLog, indentLogLines } from '../progress/invocation-log.ts';
 import { waitMessageIntervalMs } from '../progress/poll-operation.ts';
@@ -92,7 +93,7 @@ function waitingReporter(
   return ({ pending, examples: [first] }) => {
     if (first === undefined) return;
     const others = pending === 1 ? '' : ` and ${pending - 1} more`;
-    const text = `waiting for ${first.unit}${others}: ${first.why}`;
+    const text = `waiting for ${first.unit}${others}: ${withHostNames(first.why)}`;
     if (terminal.isLive) return terminal.progress(text);
     if (Date.now() - last.at < (text === last.text ? repeatIntervalMs : waitMessageIntervalMs))
       return;

@@ -40,3 +40,39 @@ test('a soak shows its packages, its end, when the others follow, and what it le
   expect(lines.at(-1)).toMatch(/^libc6 +1 +2\S+ +yes +b, c$/);
   expect(lines.join('')).not.toContain('\u001B');
 });
+
+test('a skipped package is listed once, and any one sticky unit ends the rollback', () => {
+  const body: OsUpdatesBody = {
+    revision: 1,
+    groups: [],
+    machines: [
+      {
+        ...row('a', 'ready'),
+        packages: {
+          state: 'ready',
+          changes: [],
+          keptBack: ['app', 'held'],
+          error: null,
+          undo: { state: 'kept', stickyUnits: ['db', 'wiki'] },
+        },
+      },
+    ],
+    packageRollouts: [
+      {
+        group: 'default',
+        install: 'all',
+        soakMs: 0,
+        frozenAt: 0,
+        stage: 'done',
+        pending: [],
+        canary: null,
+        skipped: [{ source: 'app', version: '2' }],
+      },
+    ],
+  };
+  expect(packageLines(body, { nameOf: (id) => id, now: 0 }).slice(2)).toEqual([
+    expect.stringMatching(/refused once one of db.*wiki has run/),
+    'Skipped: app 2',
+    'Left out (held, skipped, unavailable or in conflict): held',
+  ]);
+});

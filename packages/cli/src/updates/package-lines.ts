@@ -63,7 +63,7 @@ function undoAbility({ packages }: Row): string | null {
   const limit =
     stickyUnits.length === 0
       ? ''
-      : `; refused once ${shortList(stickyUnits)} has run a changed program`;
+      : `; refused once ${stickyUnits.length > 1 ? 'one of ' : ''}${shortList(stickyUnits)} has run a changed program`;
   if (state === 'kept') return `the old files are kept${limit}`;
   if (state !== 'none') return null;
   const boot = bootsOnce
@@ -74,7 +74,9 @@ function undoAbility({ packages }: Row): string | null {
 
 function leftOutLines({ skipped = [] }: Rollout, rows: readonly Row[]): string[] {
   const where = (some: readonly Row[]): string => shortList(some.map(({ machine }) => machine));
-  const keptBack = [...new Set(rows.flatMap(({ packages }) => packages?.keptBack ?? []))].sort();
+  const keptBack = [...new Set(rows.flatMap(({ packages }) => packages?.keptBack ?? []))]
+    .filter((name) => !skipped.some(({ source }) => source === name))
+    .sort();
   const withoutGrub = rows.filter(({ packages }) => packages?.grubNeedsDisk);
   const lines: string[] = [];
   if (skipped.length > 0) lines.push(`Skipped: ${listSkippedVersions(skipped)}`);

@@ -14,6 +14,15 @@ interface MissingItem {
   readonly remedy: string;
 }
 
+/** The way in which a cluster was made decides what it can have. */
+interface ClusterKind {
+  /** False if it was set up by hand, without `init`. */
+  readonly hasAuthority: boolean;
+  readonly managesEtcd: boolean;
+}
+
+type Check = (snapshot: ClusterSnapshot, now: number, kind: ClusterKind) => MissingItem | null;
+
 const setup = 'musterctl setup HOSTS';
 
 const checks = {
@@ -22,26 +31,28 @@ const checks = {
     notify?.hasWebhook || notify?.unit
       ? null
       : { title: 'alerts', remedy: 'musterctl notify set --webhook FILE' },
-  backups: ({ backupStorage, units }) =>
+  backups: ({ backupStorage, units }, _, { managesEtcd }) =>
     // The timer belongs to the example units/backup, which copies the cluster's backups too.
-    backupStorage !== null || units.get('backup.timer')?.project?.name === 'backup'
+    !managesEtcd || backupStorage !== null || units.get('backup.timer')?.project?.name === 'backup'
       ? null
       : { title: 'off-site backups', remedy: `${setup} --backup restic.env` },
   updates: missingUpdates,
-  firewall: ({ firewall }) =>
-    firewall?.isOn ? null : { title: 'the firewall', remedy: 'musterctl cluster set firewall=on' },
-  encryption: missingEncryption,
-  data: missingDataBackups,
-} satisfies Record<string, (snapshot: ClusterSnapshot, now: number) => MissingItem | null>;
+  firewall: ({ firewall }, _, { hasAuthority }) =>
+    !hasAuthority || firewall?.isOn
+      ? null
+      : { title: 'the firewall', remedy: 'musterctl cluster set firewall=on' },
+  encryption: (snapshot, _, { managesEtcd }) => (managesEtcd ? missingEncryption(snapshot) : null),
+  data: (snapshot, _, kind) => missingDataBackups(snapshot, kind),
+} satisfies Record<string, Check>;
 
 export const checklistCodes = Object.keys(checks);
 
 /** Lists what is not set up, including the items that `cluster set dismiss=` hides. */
-export function missingSetupOf(snapshot: ClusterSnapshot, now: number) {
+export function missingSetupOf(snapshot: ClusterSnapshot, now: number, kind: ClusterKind) {
   if (snapshot.restore?.isTrial) return [];
   const dismissed = snapshot.policy?.dismiss ?? [];
   return Object.entries(checks).flatMap(([code, check]) => {
-    const item = check(snapshot, now);
+    const item = check(snapshot, now, kind);
     const isDismissed = dismissed.includes(code) || dismissed.includes('all');
     return item === null ? [] : { code, ...item, isDismissed };
   });
@@ -82,7 +93,7 @@ function missingUpdates(snapshot: ClusterSnapshot): MissingItem | null {
   return { title: 'OS updates', remedy };
 }
 
-function missingDataBackups(snapshot: ClusterSnapshot): MissingItem | null {
+function missingDataBackups(snapshot: ClusterSnapshot, kind: ClusterKind): MissingItem | null {
   const factsOf = (unit: string) => currentFactsOf(snapshot, unit);
   const sticky = [...snapshot.pins.keys()].filter((unit) => factsOf(unit).isSticky).sort();
   const withOption = sticky.filter((unit) => factsOf(unit).backup !== null);
@@ -99,11 +110,11 @@ function missingDataBackups(snapshot: ClusterSnapshot): MissingItem | null {
   const options = withoutOption.every(isCompose)
     ? '"x-muster: { Backup: daily, BackupStop: yes }" to the service'
     : 'Backup=daily and BackupStop=yes to [X-Fleet]';
+  const setStorage = kind.managesEtcd
+    ? `${setup} --backup restic.env`
+    : 'musterctl credential set PROJECT-backup.env restic.env';
   return {
     title: `a backup of ${shortList([...withoutOption, ...withoutStorage])}`,
-    remedy:
-      withoutOption.length > 0
-        ? `add ${options}, and run musterctl apply`
-        : `${setup} --backup restic.env`,
+    remedy: withoutOption.length > 0 ? `add ${options}, and run musterctl apply` : setStorage,
   };
 }

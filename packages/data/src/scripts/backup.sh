@@ -239,11 +239,13 @@ series_id() {
 # Returns 1 if the copy is incomplete. The draft's id is hidden, because it changes with the tags.
 save_draft() {
   local tag=$1 limit=$2 status=0
+  local statistics='^(Files:|Dirs:|processed |(no|using) parent snapshot|$)'
   local -a options=(--host "$CLUSTER" --tag "draft,$tag" "${EXCLUDES[@]}")
   shift 2
   # The first copy of a repair must not rely on earlier snapshots.
   [[ -z $REPAIR || $tag != $((RUN_ID + 1)) ]] || options+=(--force)
-  watched "$limit" backup "${options[@]}" "$@" | sed -u '/^snapshot .* saved$/d' || status=$?
+  watched "$limit" backup "${options[@]}" "$@" |
+    sed -uE "/^snapshot .* saved$/d; /$statistics/d" || status=$?
   ((status == 0 || status == INCOMPLETE)) || fail "the copy has failed: $(last_reason)"
   ((status == 0))
 }

@@ -144,6 +144,13 @@ describe('restore', () => {
     expect(list('/var/lib')).toEqual(['db', 'db.replaced-r1', 'private']);
   });
 
+  test('says in its own words that there is no backup yet', () => {
+    fakeProgram('restic', 'echo "Fatal: repository does not exist" >&2; exit 1');
+    expect(() => restore('snapshots', 'db.service')).toThrow(
+      /the storage has no backup of this unit.*location\n$/,
+    );
+  });
+
   test('ends a download that makes no progress', () => {
     fakeProgram('sleep', '[[ $1 == 5 ]] || exec /bin/sleep "$1"');
     fakeProgram('restic', '[[ $2 != restore ]] || exec /bin/sleep 30');
@@ -327,6 +334,12 @@ describe('with the real restic [nightly]', () => {
     expect(repair('forget')).toContain(`lost data: ${broken?.id.slice(0, 8)}\n`);
     expect(snapshots()).toHaveLength(2);
   }, 300_000);
+
+  test("a backup leaves out restic's statistics, except for the added size", () => {
+    const output = job('live', db);
+    expect(output).toContain('Added to the repo');
+    expect(output).not.toMatch(/Files:|Dirs:|parent snapshot|processed/);
+  }, 120_000);
 
   test('a vanished repository is replaced, and stays on record', () => {
     fs.rmSync(join(storage, 'db.service'), { recursive: true });

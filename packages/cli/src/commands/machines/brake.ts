@@ -7,6 +7,7 @@ import { findAbsentMachines, machineArgHelp } from '../../connection/find-machin
 import { brakeStatusLines, lostMachineUnitLines } from '../../output/absent-lines.ts';
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
+import { withHostNames } from '../../output/machine-label.ts';
 import { textFormatOption, printData } from '../../output/print-data.ts';
 import type { OutputOptions } from '../../output/print-data.ts';
 
@@ -47,7 +48,7 @@ async function release(context: CommandContext, names: string[], options: Option
   else
     for (const each of results) {
       if (each.result === 'accepted')
-        terminal.print(`Machine ${each.machine} is accepted as lost.`);
+        terminal.print(`Machine ${withHostNames(each.machine)} is accepted as lost.`);
       else terminal.printError(refusalText(each));
     }
   if (refused.length > 0) {
@@ -57,7 +58,7 @@ async function release(context: CommandContext, names: string[], options: Option
 
 function refusalText({ machine, result }: MachinesDeclaredLostBody['machines'][number]): string {
   const why = result === 'present' ? 'it is there' : 'nothing is assigned to it';
-  return `Machine ${machine} is not lost: ${why}.`;
+  return `Machine ${withHostNames(machine)} is not lost: ${why}.`;
 }
 
 /** Prints the units of the machines before the user is asked to confirm. */

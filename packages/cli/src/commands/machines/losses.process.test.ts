@@ -119,7 +119,7 @@ describe('the brake', () => {
     expect(cli().cluster.loss(m2)).toBeNull();
     const said = await release('y\n');
     expect(said).toContain('Place these units elsewhere? [y/N] ');
-    expect(said).toContain(`Machine ${m2} is accepted as lost.`);
+    expect(said).toContain('Machine host-56 is accepted as lost.');
   });
 
   test('release refuses a machine that is present', async () => {
@@ -189,6 +189,14 @@ describe('machine forget', () => {
     ]);
     expect(cli().cluster.loss(m2)).toContain('"isForgotten":true');
   }, 30_000);
+
+  test('on a terminal, the machine has its host name', async () => {
+    const shown = (...args: string[]) => cli().onTerminal('musterctl', args, {});
+    expect(await shown('status')).toContain('host-56: 3 units');
+    expect(await shown('stop', '--yes', '--timeout=1', 'web@2')).toMatch(/timed out.*host-56/);
+    const [said] = await Promise.all([shown('machine', 'forget', '-y', m2), forgetWhenAsked()]);
+    expect(said).toMatch(/Machine host-56 has 3 units.*Machine host-56 is forgotten/s);
+  });
 
   test('asks for confirmation', async () => {
     const said = await cli().onTerminal('musterctl', ['machine', 'forget', '5678'], {}, '\n');

@@ -6,6 +6,7 @@ import { findAbsentMachines, machineArgHelp } from '../../connection/find-machin
 import { confirm, yesOption } from '../../output/confirm.ts';
 import type { ConfirmOptions } from '../../output/confirm.ts';
 import { foldInstanceNames } from '../../output/fold-names.ts';
+import { withHostNames } from '../../output/machine-label.ts';
 import { textFormatOption } from '../../output/print-data.ts';
 import { printUnitsOfLostMachines } from './brake.ts';
 
@@ -30,7 +31,7 @@ async function forget(
   const machines = await findAbsentMachines(client, names);
   const [all, pins] = await Promise.all([client.allMachines(), client.pins()]);
   const present = all.machines.find(({ id }) => machines.includes(id));
-  if (present !== undefined) throw new CommandFailedError(refusalText(present));
+  if (present !== undefined) throw new CommandFailedError(withHostNames(refusalText(present)));
   const known = machines.filter((id) => all.absent.some((absent) => absent.id === id));
   await printUnitsOfLostMachines(context, known);
   const pinned = pins.filter(({ machine }) => machines.includes(machine)).map(({ unit }) => unit);
@@ -53,9 +54,11 @@ async function forget(
   await confirm(terminal, options, 'Forget it, and place its units elsewhere?');
   const results: MachineForgottenBody[] = [];
   for (const id of machines) {
+    // The cluster no longer knows the name afterwards.
+    const name = withHostNames(id);
     const forgotten = await client.forgetMachine(id);
     results.push(forgotten);
-    if (forgotten.result !== 'pending') printText(resultText(forgotten));
+    if (forgotten.result !== 'pending') printText(resultText(name, forgotten));
   }
   await printResult(results);
   const servers = await client.servers().catch(() => null);
@@ -76,7 +79,7 @@ function refusalText({ id, awaySince }: MachineBody): string {
     : `machine ${id} is away after an orderly stop of its musterd: ${rule}`;
 }
 
-function resultText({ machine, result }: MachineForgottenBody): string {
+function resultText(machine: string, { result }: MachineForgottenBody): string {
   return result === 'unknown'
     ? `Nothing is known of machine ${machine}.`
     : `Machine ${machine} is forgotten.`;

@@ -64,6 +64,23 @@ test('on a terminal, status shows the project of a unit that has its name', asyn
   expect((await run('status mail')).out).not.toContain('Project mail');
 });
 
+test('on a terminal, status also shows a project that only shares the name of a unit', async () => {
+  made.addUnit('store.service', 0);
+  const environment = { MUSTER_ENDPOINT: made.endpoint };
+  const shown = await cli().onTerminal('musterctl', ['status', 'store'], environment);
+  expect(shown).toMatch(/Active: active.*Project store, revision 1/s);
+});
+
+test.each(['status store', 'explain db'])(
+  'on a terminal, %s shows no machine ids',
+  async (line) => {
+    const environment = { MUSTER_ENDPOINT: made.endpoint };
+    const shown = await cli().onTerminal('musterctl', line.split(' '), environment);
+    expect(shown).toContain('MACHINE');
+    for (const machine of [0, 1, 2]) expect(shown).not.toContain(idOf(machine).slice(0, 8));
+  },
+);
+
 test('on a terminal, destroy asks about a running sticky unit, and only about that', async () => {
   const { store } = made.api.cluster;
   for (const name of ['a.service', 'b.service']) {

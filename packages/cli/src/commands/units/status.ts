@@ -174,13 +174,18 @@ async function showUnits(context: CommandContext, args: string[], options: Optio
   if (worst !== 0) throw new ExitStatusError(exitCode ? exitStatus.needsAttention : worst);
 }
 
-/** On a terminal, `status proxy` also shows the project proxy if proxy.service belongs to it. */
+/** On a terminal, `status proxy` also shows the project proxy, which proxy.service would hide. */
 async function showNamesakes(context: CommandContext, args: string[], { units }: Selection) {
   const { terminal, programName } = context;
   if (terminal.isForPeople !== true || programName !== 'musterctl') return;
   for (const word of args) {
-    if (!units.some(({ name, project }) => project === word && name === `${word}.service`))
-      continue;
+    if (!units.some(({ name }) => name === `${word}.service`)) continue;
+    // A worker may refuse this list, which must not fail the status of the unit.
+    const all = await context
+      .connect()
+      .projects()
+      .catch(() => null);
+    if (!all?.projects.some(({ project }) => project === word)) continue;
     const { fetchProjectStatus } = await import('../../projects/project-status.ts');
     const { printProjectStatus } = await import('../../projects/print-project-status.ts');
     terminal.print('');
