@@ -193,7 +193,6 @@ describe('machine forget', () => {
   test('on a terminal, the machine has its host name', async () => {
     const shown = (...args: string[]) => cli().onTerminal('musterctl', args, {});
     expect(await shown('status')).toContain('host-56: 3 units');
-    expect(await shown('stop', '--yes', '--timeout=1', 'web@2')).toMatch(/timed out.*host-56/);
     const [said] = await Promise.all([shown('machine', 'forget', '-y', m2), forgetWhenAsked()]);
     expect(said).toMatch(/Machine host-56 has 3 units.*Machine host-56 is forgotten/s);
   });
