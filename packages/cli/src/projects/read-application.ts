@@ -32,8 +32,17 @@ interface PackageJson {
 export function readApplication(stack: string, choices: Choices): Application {
   if (stack === 'node') return readNode(choices);
   if (stack === 'django') return readDjango(choices);
-  const values = { migrate: choices.migrate && execLine(choices.migrate) };
+  const migrate = stack === 'binary' ? binaryMigration(choices) : choices.migrate;
+  const values = { migrate: migrate && execLine(migrate) };
   return { values, warnings: stack === 'nextjs' ? engineWarnings(readPackageJson()) : [] };
+}
+
+/** The template ships `dist/PROJECT` as `server`, so the command has to call it by that name. */
+function binaryMigration({ project, migrate }: Choices): string | undefined {
+  const localPaths = [`dist/${project}`, `./dist/${project}`];
+  return migrate?.replace(/[^\s;&|()'"]+/g, (word) =>
+    localPaths.includes(word) ? './server' : word,
+  );
 }
 
 /** Turns a shell command into a value of `ExecStart=`, which itself ignores the unit's `PATH`. */

@@ -34,8 +34,8 @@ test('new, apply and set-url give an application a replicated database', async (
 
 test('a login needs TLS and its password, and the superuser needs the certificate', async () => {
   const said = await pg.sh(`. /run/credstore/shop-env; exec 2>&1
-    for option in 'port=8432&sslmode=disable' password=wrong user=postgres; do
-      psql "$DATABASE_URL?$option" -l || true
+    for option in port=8432 password=wrong user=postgres; do
+      psql "$DATABASE_URL&$option" -l || true
     done`);
   expect(said).toMatch(
     /no encryption.*authentication failed.*requires a valid client certificate/s,

@@ -46,7 +46,7 @@ test('the proxy admits a public address only if that is its own machine', async 
   const connectFrom = (machine: number) =>
     lab.sh(
       machine,
-      `. /run/credstore/shop-env; psql "$DATABASE_URL?host=192.0.2.1" -Atc 'SELECT user' 2>&1 || true`,
+      `. /run/credstore/shop-env; psql "$DATABASE_URL&host=192.0.2.1" -Atc 'SELECT user' 2>&1 || true`,
     );
   const device = `$(ip -o address show scope global | awk '{ print $2; exit }')`;
   for (const machine of [1, 2])

@@ -132,6 +132,13 @@ test.each([
   expect(read('units/shop-migrate.service')).toContain('manage.py migrate');
 });
 
+test('a binary migrates by its local path, with a URL that lib/pq accepts', async () => {
+  const migrate = 'dist/shop;./dist/shop;dist/shop2;a/dist/shop';
+  await run(`new binary --project shop --with postgres --migrate ${migrate}`);
+  expect(read('units/shop-migrate.service')).toContain('./server;./server;dist/shop2;a/dist/shop');
+  expect(read('units/shop-db.service')).toContain('/app?sslmode=disable\n');
+});
+
 test('nothing is overwritten', async () => {
   writeFiles(cli().dir, { '.musterignore': 'mine\n' });
   expect((await run('new node --project shop')).out).toContain('Your .musterignore was kept');
