@@ -8,6 +8,7 @@ import {
   isActive,
   isDown,
   isHolder,
+  isOnceJobDone,
   isServing,
   outcomeOf,
   credentialRestartRevision,
@@ -64,6 +65,11 @@ export function renderCredentialRestarts(
     if (snapshot.machines.get(copy.machine)?.awaySince !== null) {
       return { state: 'skipped', reason: 'its machine is absent or away' };
     }
+    if (copy.run != null && copy.run.outcome !== 'open') {
+      const ended = isOnceJobDone(copy.run.outcome) ? 'finished' : 'failed';
+      const reason = `its last run has ${ended}, and with Once=yes only \`musterctl restart ${copy.unit}\` runs it again`;
+      return { state: 'skipped', reason };
+    }
     if (!isDue(copy)) return afterTurn(snapshot, copy, name);
     const turn = turns?.get(copy.unit);
     return { state: turn?.isStuck === true ? 'stuck' : 'waiting', reason: turn?.reason ?? null };
@@ -74,7 +80,8 @@ export function renderCredentialRestarts(
     const progress = progressOf(copy);
     const mayRollBack = credential.isOnTrial && check !== null && !replacement.refusesRollback;
     const state = mayRollBack && progress.state === 'failed' ? 'restarting' : progress.state;
-    return { unit, machine, ...progress, state, minReadyMs: availability.minReadyMs };
+    const once = copy.run === undefined ? {} : { isOnce: true as const };
+    return { unit, machine, ...progress, ...once, state, minReadyMs: availability.minReadyMs };
   });
   const { rollback } = credential;
   if (rollback === undefined) return { revision: snapshot.revision, copies };

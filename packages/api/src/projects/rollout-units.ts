@@ -16,6 +16,7 @@ import {
   rolloutScope,
   templateOf,
   templateOrName,
+  unitFactsIn,
   unitProgress,
   unitsWaitingForOrder,
 } from '@muster/core';
@@ -116,9 +117,35 @@ export function rolloutProgressByUnit(
       set(name, 'blocked', `it ${why}`, revision.units.get(name)?.desiredState ?? 'launched');
     }
   }
-  return [...rows.values()]
-    .map((row) => withFailureDetails(snapshot, revision, row))
-    .sort((a, b) => (a.unit < b.unit ? -1 : 1));
+  const detailed = [...rows.values()].map((row) => withFailureDetails(snapshot, revision, row));
+  return withFailureEffects(snapshot, detailed).sort((a, b) => (a.unit < b.unit ? -1 : 1));
+}
+
+/** Marks the failed jobs that are not repeated, and the failed services that are down. */
+function withFailureEffects(
+  snapshot: ClusterSnapshot,
+  rows: RolloutUnitProgress[],
+): RolloutUnitProgress[] {
+  if (rows.every(({ failure }) => failure === undefined)) return rows;
+  const serving = new Set<string>();
+  for (const [unit, states] of snapshot.states)
+    if ([...states.values()].some(isServing)) serving.add(templateOrName(unit));
+  return rows.map((row): RolloutUnitProgress => {
+    const { unit, failure } = row;
+    if (failure === undefined || failure.rollback !== undefined || row.to !== 'launched')
+      return row;
+    const [copy] = holderAssignmentsOf(snapshot, unit);
+    if (copy === undefined) return row;
+    const state = snapshot.states.get(unit)?.get(copy.machine);
+    // The machine reports a failed run a moment before the leader stores that.
+    const result = copy.run?.outcome === 'open' ? state?.mark?.stage : copy.run?.outcome;
+    if (result === 'failed' || result === 'lost')
+      return { ...row, failure: { ...failure, isOnce: true } };
+    const isService =
+      unit.endsWith('.service') && !unitFactsIn(snapshot, unit, copy.hash).isOneshot;
+    const isDown = isService && state !== undefined && !serving.has(templateOrName(unit));
+    return isDown ? { ...row, failure: { ...failure, isDown } } : row;
+  });
 }
 
 function addOwedRuns(

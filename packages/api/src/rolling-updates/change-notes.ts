@@ -1,4 +1,4 @@
-import { instancesUnblockedByStop, templateOrName, getOrCreate } from '@muster/core';
+import { instancesUnblockedByStop, templateOrName, getOrCreate, unitFactsIn } from '@muster/core';
 import type {
   RollingUpdate,
   ChangeFailure,
@@ -60,5 +60,13 @@ function renderFailedChange(
   const project = snapshot.units.get(unit)?.project?.name;
   const isLaunched = snapshot.units.get(unit)?.desiredState === 'launched';
   const next = (isLaunched ? instancesUnblockedByStop(snapshot, failure)?.[0] : null) ?? null;
-  return { name, unit, reason, next, ...(project === undefined ? {} : { project }) };
+  const { isOnce } = unitFactsIn(snapshot, unit, failure.hash);
+  return {
+    name,
+    unit,
+    reason,
+    next,
+    ...(project === undefined ? {} : { project }),
+    ...(isOnce && { isOnce }),
+  };
 }

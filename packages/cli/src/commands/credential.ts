@@ -1,6 +1,10 @@
 import type { Command } from 'commander';
 import { credentialNameProblem, escapeControls } from '@muster/core';
-import type { CredentialListBody, CredentialWrittenBody } from '@muster/protocol';
+import type {
+  CredentialListBody,
+  CredentialRestartsBody,
+  CredentialWrittenBody,
+} from '@muster/protocol';
 import { UsageError } from '../args/errors.ts';
 import { readSecret } from '../args/read-secret.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
@@ -155,14 +159,16 @@ export async function followCredentialValue(
   if (written.result === 'unchanged') {
     print(`${name} has this value already.`);
     if (!copies.some(({ state }) => state === 'waiting' || state === 'stuck')) return;
-  } else
-    print(`${name} is stored. ${effect(new Set(copies.map(({ unit }) => unit)).size, restart)}`);
+  } else print(`${name} is stored. ${effect(copies, restart)}`);
   if (!restart || !block || copies.length === 0) return;
   await awaitCredentialRestarts(waiting);
 }
 
-function effect(units: number, restart: boolean): string {
+function effect(copies: CredentialRestartsBody['copies'], restart: boolean): string {
+  const units = new Set(copies.map(({ unit }) => unit)).size;
   if (units === 0) return 'No unit loads it.';
+  if (restart && copies.some(({ isOnce }) => isOnce))
+    return units === 1 ? '1 unit loads it.' : `${units} units load it.`;
   if (units === 1)
     return restart ? '1 unit loads it and is restarted' : '1 unit gets it at its next start.';
   return restart

@@ -184,6 +184,25 @@ describe('credentials', () => {
     expect([ended.status, ended.out + ended.err]).toEqual([status, has(text)]);
   });
 
+  test('set neither restarts a failed job with Once=yes, nor blames the value', async () => {
+    await cli.musterctl('start', cli.unitFile('a.service', loading));
+    const { store } = cli.cluster;
+    const run = {
+      id: 1,
+      content: 'a'.repeat(40),
+      rerun: 0,
+      machine: m1,
+      bootId: 'boot',
+      outcome: 'failed',
+    } as const;
+    const copy = { ...(await cli.cluster.assign('a.service', m1)), credentialRevision: 1e6, run };
+    store.put(`/muster/assignment/${m1}/a.service`, encodeAssignment(copy, 'nonce'));
+    cli.cluster.report({ ...copy, modRevision: store.revision }, { activeState: 'failed' });
+    const ended = await set('new');
+    expect(ended).toMatchObject({ status: 0, out: has('key is stored. 1 unit loads it.\n') });
+    expect(ended.out).toMatch(/not restarted now: .*`musterctl restart a.service`/);
+  });
+
   test('a copy that has not had its turn is waited for, also by a repeated command', async () => {
     await cli.musterctl('start', cli.unitFile('a.service', loading));
     await set('new', '--no-block');

@@ -65,7 +65,7 @@ test('the name of the folder needs a question, even with --yes', async () => {
   put({ 'compose.yaml': services() });
   expect(await apply()).toMatchObject({ status: 2, err: expect.stringContaining('has no name') });
   const shown = await cli().onTerminal('musterctl', ['plan', 'My_App'], {}, 'y\n');
-  expect(shown).toMatch(/Name the project my-app.*my-app-web/s);
+  expect(shown).toMatch(/Name the project my-app.*"name: my-app".*my-app-web/s);
   expect(await cli().musterctl('lint', 'My_App/compose.yaml')).toMatchObject({ status: 0 });
 });
 

@@ -112,7 +112,7 @@ async function confirmName(
   await confirm(
     terminal,
     {},
-    `Name the project ${project}, after its folder? Under another name, its volumes start empty.`,
+    `Name the project ${project}, after its folder? Under another name, its volumes start empty. With "name: ${project}" in the Compose file, you are not asked.`,
   );
 }
 

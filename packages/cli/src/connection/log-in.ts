@@ -116,7 +116,7 @@ export async function readdressLogin(
     const urls = addresses.map(urlOfAddress);
     writeLoginAddresses(found.directory, { servers: answer.servers, urls, tunnels });
     if (all.has(candidate)) selectCluster(candidate, environment);
-    terminal.print(`The login ${candidate} uses ${answer.url} now.`);
+    terminal.print(`The login ${candidate} uses ${answer.url}.`);
     return noteTunnels(terminal, tunnels, options);
   }
 }

@@ -206,7 +206,7 @@ export const readOnlyVerbsHelp = {
     examples: [
       ['journal --since 5m shop', 'shows the last lines of all units of a project'],
       ['journal -n 50 web@1', 'shows the last 50 lines'],
-      ['journal -f --since today web@1', "shows today's lines and new ones, until Ctrl-C"],
+      ['journal -f -n all --since today web@1', "shows today's lines and new ones, until Ctrl-C"],
       ["journal -f 'web@*'", 'merges the lines of all instances; only musterctl does that'],
     ],
   },

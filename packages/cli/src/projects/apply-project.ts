@@ -13,7 +13,7 @@ import { printData } from '../output/print-data.ts';
 import { restoreHoldNotice } from '../units/change-units.ts';
 import { printUnkeptVolumeWarnings } from '../units/notices.ts';
 import { planUndoOfApply, unitsLeftByUndo } from './atomic-apply.ts';
-import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
+import { earlierFailureNotes, FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
 import { nullLineMapper } from './located-plan.ts';
 import type { PlanWithLocations } from './located-plan.ts';
 import {
@@ -154,6 +154,8 @@ async function followUnfinished(apply: Apply): Promise<void> {
         for (const url of urls) apply.terminal.print(projectUrlLine(url));
       return printResult(apply, 'unchanged', rollout);
     }
+    for (const note of earlierFailureNotes(rollout, apply.programName))
+      apply.terminal.printError(note);
   }
   apply.terminal.printError(`The rollout of revision ${plan.base} is not done yet.`);
   await followRollout(apply, { number: plan.base, revision: plan.revision });

@@ -1,6 +1,6 @@
 import type { ApiClient } from '@muster/client';
 import type { RolloutBody } from '@muster/protocol';
-import { FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
+import { earlierFailureNotes, FailureLogCache, stuckRolloutMessage } from './failure-logs.ts';
 
 const invocationId = 'a'.repeat(32);
 const reason = 'GET http://10.32.0.13:8080/up: 500, for 30s (CheckStartSec=)';
@@ -92,6 +92,33 @@ test('the last line says what runs, and how to go on', () => {
   expect(stuckRolloutMessage(stuck('failed'), 'musterctl', true)).toContain(
     'web@1.service fails with its last good file as well; web@{2,3}.service run their last good file. Correct it, or: musterctl rollout undo --prune shop',
   );
+});
+
+function stuckWith(details: { isDown: true } | { isOnce: true }): RolloutBody {
+  const failure = { machine: 'm1', invocationId, ...details };
+  const common = { to: 'launched', machines: ['m1'], reason } as const;
+  const units = [
+    { ...common, unit: 'web@1.service', state: 'failed', failure },
+    { ...common, unit: 'next.service', state: 'waiting' },
+  ] as const;
+  return { ...stuck('done'), units };
+}
+
+test('the last line says that a service is down', () => {
+  expect(stuckRolloutMessage(stuckWith({ isDown: true }), 'musterctl', false)).toContain(
+    '; web@1.service is down, and was not rolled back;',
+  );
+});
+
+test('a failed job with Once=yes needs a changed file or a restart', () => {
+  const rollout = { ...stuckWith({ isOnce: true }), completed: [] };
+  expect(stuckRolloutMessage(rollout, 'musterctl', false)).toContain(
+    'next.service is waiting. Apply a corrected version of the job, or restart it if the cause was a variable or the data',
+  );
+  expect(earlierFailureNotes(rollout, 'musterctl')).toEqual([
+    expect.stringMatching(/earlier run.*musterctl restart web@1.service$/),
+  ]);
+  expect(earlierFailureNotes(stuck('done'), 'musterctl')).toEqual([]);
 });
 
 test('a unit that is blocked during a reboot is not called a mistake', () => {

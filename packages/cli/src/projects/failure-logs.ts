@@ -76,6 +76,17 @@ export function rollbackLine({ unit, failure }: Row): string | null {
     : null;
 }
 
+/** Explains, for an apply without changes, that the failures of jobs with `Once=yes` are not new. */
+export function earlierFailureNotes({ state, units }: RolloutBody, programName: string): string[] {
+  if (state !== 'stuck') return [];
+  return units
+    .filter(({ failure }) => failure?.isOnce === true)
+    .map(
+      ({ unit }) =>
+        `note: ${unit} is unchanged, so the failure below is that of its earlier run. To run it again: ${programName} restart ${unit}`,
+    );
+}
+
 /**
  * Says where a rollout is stuck, what runs meanwhile, and how to continue.
  * @param needsPrune - whether new units would block those that an undo brings back
@@ -97,6 +108,8 @@ export function stuckRolloutMessage(
   const others = units.filter((row) => row.hasLastGoodFile !== true);
   const waiting = others.filter(({ state }) => state === 'waiting');
   const updated = others.filter(({ state, to }) => state === 'done' && to === 'launched');
+  const isFirst = completed.length === 0;
+  const down = units.filter((row) => !isFirst && row.failure?.isDown === true);
   const parts = [
     `${project} is stuck at revision ${number}${why === null ? '' : `: ${why}`}`,
     ...say(
@@ -104,16 +117,21 @@ export function stuckRolloutMessage(
       'fails with its last good file as well',
       'fail with their last good file as well',
     ),
+    ...say(down, 'is down, and was not rolled back', 'are down, and were not rolled back'),
     ...say(rolledBack, 'runs its last good file', 'run their last good file'),
-    ...say(waiting, 'stays as it was', 'stay as they were'),
-    ...say(completed.length > 0 ? updated : [], 'has the new revision', 'have the new revision'),
+    ...(isFirst
+      ? say(waiting, 'is waiting', 'are waiting')
+      : say(waiting, 'stays as it was', 'stay as they were')),
+    ...say(isFirst ? [] : updated, 'has the new revision', 'have the new revision'),
   ];
   if (stuckAt?.isDuringReboot === true)
     return `${parts.join('; ')}. A machine is being rebooted. If the unit can run there, the rollout goes on by itself afterwards: see \`${programName} rollout ${project}\``;
-  const remedy =
-    completed.length === 0
-      ? 'Correct it, and apply again'
-      : `Correct it, or: ${programName} rollout undo${needsPrune ? ' --prune' : ''} ${project}`;
+  const undo = `${programName} rollout undo${needsPrune ? ' --prune' : ''} ${project}`;
+  if (failure?.isOnce === true) {
+    const back = isFirst ? '' : `. To go back: ${undo}`;
+    return `${parts.join('; ')}. Apply a corrected version of the job, or restart it if the cause was a variable or the data${back}`;
+  }
+  const remedy = isFirst ? 'Correct it, and apply again' : `Correct it, or: ${undo}`;
   // Suggest `rollout retry`, except for a failed instance on the new file: a restart clears that.
   const needsRetry =
     failure?.code !== undefined && (failure.rollback !== undefined || failure.code !== 'failed');

@@ -53,6 +53,8 @@ export function printFailedChangeNotice(
     `${each.failedChange?.name} ${each.getsGoodFile}`;
   for (const group of groupInOrder(launched, keyOf)) {
     const [{ failedChange, getsGoodFile }] = group;
+    // A restart with the same file is the usual way to repeat such a job.
+    if (failedChange?.isOnce === true && getsGoodFile !== true) continue;
     const names = shortNameList(group.map(({ name }) => name));
     const s = group.length === 1 ? 's' : '';
     const effect =

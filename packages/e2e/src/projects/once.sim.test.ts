@@ -3,7 +3,7 @@ import { createExplainer } from '@muster/scheduler';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { offlineMs } from '@muster/sim/in-memory/musterd';
 import { FakeSystemd } from '@muster/systemd';
-import { ProjectCluster } from './project-cluster.ts';
+import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
 const job = 'migrate.service';
@@ -146,6 +146,24 @@ test('a failed run is not repeated, and an undo leaves it behind', async () => {
   expect(await cluster.rollout()).toMatchObject({ state: 'stuck' });
   expect(await cluster.apply({ undo: 0 })).toMatchObject({ state: 'done' });
   expect(runs).toEqual(['a', 'b']);
+});
+
+test('a rollout tells a failed job from a service that is down', async () => {
+  const unitsWith = (program: string): Units => [
+    ...shop(jobFile('a', { program: program === 'missing' ? 'false' : 'sleep 3' })),
+    service('single', program, 'Sticky=yes'),
+    ...template('web', 2, program),
+  ];
+  await cluster.apply({ units: unitsWith('v1') });
+  const { units } = await cluster.apply({ units: unitsWith('missing') });
+  const failures = units.flatMap(({ unit, failure }) =>
+    failure ? { unit, isOnce: failure.isOnce, isDown: failure.isDown } : [],
+  );
+  expect(failures).toEqual([
+    { unit: job, isOnce: true },
+    { unit: 'single.service', isDown: true },
+    { unit: 'web@1.service' },
+  ]);
 });
 
 test('an undo ends the run of the other content', async () => {

@@ -5,6 +5,7 @@ import {
   namedObject,
   nullableString,
   optionalString,
+  optionalTrue,
   optionalUint,
   stringList,
 } from './schema.ts';
@@ -15,6 +16,7 @@ export const failedChange = namedObject('FailedChange', {
   reason,
   next: nullableString('The instance that is updated next if `unit` is stopped, or null.'),
   project: optionalString('The project of `unit`, if it has one.'),
+  isOnce: optionalTrue('`unit` is a job with `Once=yes`.'),
 });
 
 export const failedChangesResponse = snapshotResponse('FailedChanges', {

@@ -13,6 +13,7 @@ import {
   optionalStringList,
   stringList,
   uint,
+  optionalTrue,
 } from './schema.ts';
 
 /** The schemas for names, credentials, and the machines that have the data of units. */
@@ -130,6 +131,7 @@ export const credentialRestartsResponse = snapshotResponse('CredentialRestarts',
         '`stuck`: its turn will not come without help. `skipped`: it does not run, or its machine is unreachable.',
     }),
     reason: nullable(reason),
+    isOnce: optionalTrue('It is a job with `Once=yes`, which no new value restarts.'),
     minReadyMs: Type.Number({ description: 'How long it has to stay up to count as working.' }),
   }),
   rollback: optionalString('Why the secret was rolled back.'),

@@ -225,6 +225,8 @@ const failure = optionalObject('Only if the state is `failed`.', {
     'Only for the unit whose failure is stored: `failed`, `unhealthy`, `crashed`, `vanished`, `companion` or `errors`. A later version may have others.',
   ),
   isStored: optionalTrue('The failure stops the update until it is retried.'),
+  isOnce: optionalTrue('A run of a job with `Once=yes` has failed, and is not repeated.'),
+  isDown: optionalTrue('The service is not rolled back, and none of its instances is up.'),
   rollback: optionalObject(
     'The state of its rollback to the last healthy version, if there is one.',
     {

@@ -153,7 +153,7 @@ test('a login with dead addresses gives up, and gets a new one without a token [
     failure(1, 'does not belong to the cluster of the login m1'),
   );
   expect(read(servers)).toBe(dead);
-  expect((await run(`login ${url}`)).out).toBe(`The login m1 uses ${url} now.\n`);
+  expect((await run(`login ${url}`)).out).toBe(`The login m1 uses ${url}.\n`);
   expect(await run('--cluster m1 list-machines')).toMatchObject({ status: 0, err: '' });
 }, 60_000);
 

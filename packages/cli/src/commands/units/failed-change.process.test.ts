@@ -7,7 +7,11 @@ const cli = useCliCluster();
 const run = (line: string): Promise<Ended> => cli().musterctl(...line.split(' '));
 
 /** Leaves web@1 failed with a new file, for which web@2 waits. */
-async function failChange(invocationId: string | null = null, instances = '1,2'): Promise<void> {
+async function failChange(
+  invocationId: string | null = null,
+  instances = '1,2',
+  more = '',
+): Promise<void> {
   const { cluster } = cli();
   // A state counts only if it is of its machine's present boot.
   cluster.addMachine(m1, '10.0.0.1', { bootId: 'boot' });
@@ -15,7 +19,7 @@ async function failChange(invocationId: string | null = null, instances = '1,2')
   await run(`start web@{${instances}}`);
   const old = (await cluster.unit('web@1.service'))?.hash ?? '';
   cluster.behaviour = (unit) => (unit.name === 'web@1.service' ? 'fails' : 'is-unplaced');
-  cli().unitFile('web@.service', '[Service]\nExecStart=/bin/false\n');
+  cli().unitFile('web@.service', `[Service]\nExecStart=/bin/false\n${more}`);
   await run(`start --replace --rolling --no-block web@{${instances}}`);
   const { hash = '', rolling } = (await cluster.unit('web@1.service')) ?? {};
   const request = { id: rolling?.id ?? '' };
@@ -42,6 +46,15 @@ test('scale and start say that an instance gets the last healthy version', async
     status: 1,
     err: expect.stringContaining('rollout retry web@2.service'),
   });
+});
+
+test.each([
+  ['a service', '', true],
+  ['a job with Once=yes', 'Type=oneshot\n[X-Fleet]\nOnce=yes\n', false],
+])('only the restart of a service notes the failed file: %s', async (_, more, isNoted) => {
+  await failChange(null, '1', more);
+  const { status, err } = await run('restart --no-block web@1');
+  expect([status, err.includes('with the failed file')]).toEqual([0, isNoted]);
 });
 
 test('an older leader is asked for nothing that it would not carry out', async () => {

@@ -151,6 +151,12 @@ describe('status', () => {
 });
 
 describe('journal', () => {
+  test('says only on a terminal that --since keeps the limit of lines', async () => {
+    const args = ['journal', '--since=1h', 'web'];
+    expect(await cli().onTerminal('musterctl', args)).toContain('"-n all" shows');
+    expect(await musterctl(...args)).toMatchObject({ status: 0, err: '' });
+  });
+
   test('shows the journal from the machine that has the unit', async () => {
     expect(await musterctl('journal', 'web')).toEqual(
       ok('web.service {"lines":10,"follow":false,"since":null,"output":"short"}\n'),

@@ -74,6 +74,11 @@ async function showJournal(
 ): Promise<void> {
   if (args.length === 0 && options.project === undefined)
     throw new UsageError('name a project, a unit or a pattern; "rollout" lists the projects');
+  const isLimitedByDefault = options.lines === undefined && options.grep === undefined;
+  if (options.since !== undefined && isLimitedByDefault && context.terminal.isForPeople === true)
+    context.terminal.printError(
+      `note: at most the last ${fewLines} lines are shown; "-n all" shows all since that time`,
+    );
   const show = (names: readonly ResolvedName[]) => showNames(context, names, options);
   if (context.programName === 'fleetctl')
     return show(args.map((name) => ({ kind: 'unit', name, patterns: [name] })));
