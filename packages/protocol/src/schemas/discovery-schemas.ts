@@ -11,9 +11,9 @@ import {
   optionalObject,
   optionalString,
   optionalStringList,
+  optionalTrue,
   stringList,
   uint,
-  optionalTrue,
 } from './schema.ts';
 
 /** The schemas for names, credentials, and the machines that have the data of units. */

@@ -52,7 +52,7 @@ test.each([
   ['a service', '', true],
   ['a job with Once=yes', 'Type=oneshot\n[X-Fleet]\nOnce=yes\n', false],
 ])('only the restart of a service notes the failed file: %s', async (_, more, isNoted) => {
-  await failChange(null, '1', more);
+  await failChange(null, '1,2', more);
   const { status, err } = await run('restart --no-block web@1');
   expect([status, err.includes('with the failed file')]).toEqual([0, isNoted]);
 });
