@@ -1,7 +1,10 @@
+import type { ChildProcessWithoutNullStreams } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { createInterface } from 'node:readline';
+import { stripVTControlCharacters } from 'node:util';
+import { quote } from '@muster/lab/cluster';
 import type { Lab, Ran, UpOptions } from '@muster/lab/lab';
 import { repository, sh } from '@muster/lab/packages';
 import { mirrorDebian } from '../packaging/debian-mirror.ts';
@@ -70,14 +73,7 @@ export class Laptop {
 
   /** @param killsAt - the command gets SIGKILL as soon as this is true for a line of its output */
   async try(command: string, killsAt: (line: string) => boolean = () => false): Promise<Ran> {
-    const env = [
-      `HOME=${this.#home}`,
-      `TMPDIR=${this.#home}`,
-      `PATH=${this.#home}/bin:/usr/bin:/bin`,
-      'npm_config_offline=true',
-      'npm_config_update_notifier=false',
-    ];
-    const child = this.#lab.spawnInNet([...asNobody, ...env, 'sh', '-ec', `cd; ${command}`]);
+    const child = this.#spawn(command);
     const ran = { stdout: '', stderr: '' };
     child.stdin.end();
     child.stderr.on('data', (text: Buffer) => (ran.stderr += text.toString()));
@@ -89,8 +85,35 @@ export class Laptop {
     return { ...ran, status: status ?? null };
   }
 
+  /** Runs a command on a terminal, and answers each question with yes. @throws if it fails */
+  async onTerminal(command: string): Promise<string> {
+    const child = this.#spawn(`script -qec ${quote(`stty cols 200; ${command}`)} /dev/null 2>&1`);
+    let output = '';
+    let answers = 0;
+    child.stdout.setEncoding('utf8').on('data', (text: string) => {
+      output += text;
+      const questions = output.split('[y/N]').length - 1;
+      for (; answers < questions; answers++) child.stdin.write('y\n');
+    });
+    const [status]: (number | null)[] = await once(child, 'close');
+    output = stripVTControlCharacters(output);
+    if (status !== 0) throw new Error(`${command} ended with ${status}:\n${output}`);
+    return output;
+  }
+
   remove(): void {
     rmSync(this.directory, { recursive: true, force: true });
+  }
+
+  #spawn(command: string): ChildProcessWithoutNullStreams {
+    const env = [
+      `HOME=${this.#home}`,
+      `TMPDIR=${this.#home}`,
+      `PATH=${this.#home}/bin:/usr/bin:/bin`,
+      'npm_config_offline=true',
+      'npm_config_update_notifier=false',
+    ];
+    return this.#lab.spawnInNet([...asNobody, ...env, 'sh', '-ec', `cd; ${command}`]);
   }
 
   async #startSshd(machine: number): Promise<void> {
