@@ -1,21 +1,14 @@
-import type { ClusterSnapshot } from '@muster/core';
-import { origin, Scene } from '../testing/reboot-scene.ts';
+import type { ClusterSnapshot, PackageUpdates } from '@muster/core';
+import { minuteMs, origin, Scene } from '../testing/reboot-scene.ts';
 
 function addToSnapshot({ cluster }: Scene, more: Partial<ClusterSnapshot>): void {
   const snapshot = cluster.snapshot.bind(cluster);
   cluster.snapshot = () => ({ ...snapshot(), ...more });
 }
 
-test('a service that hangs in its start does not hold an undo up', () => {
-  const s = new Scene().run('', { a: 'm1' }).task('draining');
-  s.cluster.state('a.service', 'm1', 'activating', { subState: 'start' });
-  expect(s.step()).toBe('stays: a.service: it runs now');
-  const canary = {
-    machine: 'm1',
-    packages: {},
-    excused: [],
-    undos: [{ machine: 'm1', stage: 'draining' as const }],
-  };
+const canary = { machine: 'm1', packages: {}, excused: [] };
+
+function addUpdates(scene: Scene, more: Partial<PackageUpdates>): void {
   const updates = {
     group: 'default',
     soakMs: 0,
@@ -23,10 +16,32 @@ test('a service that hangs in its start does not hold an undo up', () => {
     machines: [],
     begun: [],
     soaked: {},
-    canary,
     modRevision: 1,
+    ...more,
   };
-  addToSnapshot(s, { packageUpdates: new Map([['default', updates]]) });
+  addToSnapshot(scene, { packageUpdates: new Map([['default', updates]]) });
+}
+
+test.each<[string, Partial<PackageUpdates>, number]>([
+  ['a canary that can roll back', { canary, rollback: true }, 2],
+  ['a canary that cannot', { canary }, 10],
+  ['a canary after its failure', { canary: { ...canary, failure: 'any' }, rollback: true }, 10],
+  ['a reboot without packages', { rollback: true }, 10],
+])('a crash loop ends the check of %s', (_, updates, minutes) => {
+  const s = new Scene().run('', { a: 'm1' }).system({ version: '2', rebootNeed: 'no' });
+  s.task('checking').cluster.state('a.service', 'm1', 'active', { flapping: 5 });
+  addUpdates(s, updates);
+  s.elapsedMs = minutes * minuteMs - 1;
+  expect(s.decide()?.next).toBeUndefined();
+  s.elapsedMs += 1;
+  expect(s.decide()?.next?.problem).toContain(`not well ${minutes}min after`);
+});
+
+test('a service that hangs in its start does not hold an undo up', () => {
+  const s = new Scene().run('', { a: 'm1' }).task('draining');
+  s.cluster.state('a.service', 'm1', 'activating', { subState: 'start' });
+  expect(s.step()).toBe('stays: a.service: it runs now');
+  addUpdates(s, { canary: { ...canary, undos: [{ machine: 'm1', stage: 'draining' }] } });
   expect(s.step()).toBe('draining: it may take its update back');
 });
 

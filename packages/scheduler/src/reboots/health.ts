@@ -64,12 +64,24 @@ function tunnelProblem({ snapshot }: Model, { id, tunnel }: Machine): string | n
     : null;
 }
 
-function unitProblem(model: Model, { id, task }: Reboot): string | null {
-  const names = unitsOn(model, id).filter((name) => task.failedBefore?.includes(name) !== true);
+/** Whether a unit that was healthy before the reboot is in a crash loop. */
+export function hasNewCrashLoop(model: Model, reboot: Reboot): boolean {
+  return checkedUnits(model, reboot).some(
+    (name) => conditionOn(model, name, reboot.id) === 'flapping',
+  );
+}
+
+function checkedUnits(model: Model, { id, task }: Reboot): string[] {
+  return unitsOn(model, id).filter((name) => task.failedBefore?.includes(name) !== true);
+}
+
+function unitProblem(model: Model, reboot: Reboot): string | null {
+  const { id } = reboot;
+  const names = checkedUnits(model, reboot);
   const failed = names.find((name) => isFailing(model, name, id));
   if (failed !== undefined) {
     if (conditionOn(model, failed, id) === 'flapping')
-      return `${failed} is flapping there, which ends at most 10 min after its last restart`;
+      return `${failed} is flapping there: it has restarted at least 5 times in 10 min`;
     const isUnhealthy = healthStatusOn(model, failed, id) === 'failing';
     return `${failed} ${isUnhealthy ? 'is unhealthy' : 'has failed'} there`;
   }

@@ -291,7 +291,7 @@ describe('after the reboot', () => {
     ['a.service has failed there', () => s.cluster.state('a.service', 'm1', 'failed')],
     ['a.service is unhealthy there', () => s.cluster.state('a.service', 'm1', 'active', unhealthy)],
     [
-      'a.service is flapping there, which ends at most 10 min after its last restart',
+      'a.service is flapping there: it has restarted at least 5 times in 10 min',
       () => s.cluster.state('a.service', 'm1', 'active', { flapping: 5 }),
     ],
     ['a.service is not up yet', () => s.cluster.states.clear()],

@@ -14,7 +14,7 @@ import type { Machine, RebootTask } from '@muster/core';
 import type { JobPauseStep } from '../moves/triggered-jobs.ts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { etcdRebootBlocker } from './etcd-rule.ts';
-import { unitsFailedBeforeReboot, healthProblemAfterReboot } from './health.ts';
+import { hasNewCrashLoop, unitsFailedBeforeReboot, healthProblemAfterReboot } from './health.ts';
 import { osUpdateBlocker, rebootStartBlocker } from './may-begin.ts';
 import { hasBegun, withPermission } from './package-rules.ts';
 import { pauseJobsForReboot } from './pause-jobs.ts';
@@ -32,6 +32,7 @@ const serviceLimitMs = 15 * 60_000;
 const installLimitMs = 3_600_000;
 const rebootLimitMs = 15 * 60_000;
 const checkLimitMs = 10 * 60_000;
+const crashLoopLimitMs = 2 * 60_000;
 
 /**
  * Decides the next step of one reboot. A timeout never frees the slot of a machine that may be
@@ -254,13 +255,21 @@ function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);
   const why = healthProblemAfterReboot(context, reboot);
   if (why !== null) {
-    const isLate = hasLasted(`${id} unwell ${task.bootId}`, checkLimitMs) || isOverdue;
+    const limitMs = unhealthyLimitMs(context, reboot);
+    const isLate = hasLasted(`${id} unwell ${task.bootId}`, limitMs) || isOverdue;
     if (!isLate || task.ailment !== undefined) return { why };
-    const problem = `not well ${formatTimeSpan(checkLimitMs)} after it was back: ${why}`;
+    const problem = `not well ${formatTimeSpan(limitMs)} after it was back: ${why}`;
     return { next: { ...task, problem, ailment: why }, why };
   }
   if (hasLasted(`${id} well ${task.bootId}`, settleMs)) return { next: null, why: 'it is well' };
   return { why: `it has to stay well for ${formatTimeSpan(settleMs)}` };
+}
+
+/** A crash loop would outlast the usual limit anyway, and the rollback may end an outage. */
+function unhealthyLimitMs({ model }: RebootContext, reboot: Reboot): number {
+  const { canary, rollback } = model.snapshot.packageUpdates.get(reboot.task.group) ?? {};
+  const mayRollBack = rollback && canary?.machine === reboot.id && canary.failure === undefined;
+  return mayRollBack && hasNewCrashLoop(model, reboot) ? crashLoopLimitMs : checkLimitMs;
 }
 
 function withProblem(task: RebootTask, why: string, problem: string): RebootDecision {
