@@ -1,6 +1,6 @@
 import type { Machine } from '@muster/core';
 import { emptyAlertState } from './plan-changes.ts';
-import { absentMachineProblems } from './absent-machines.ts';
+import { absentMachineProblems, isBeingReplaced } from './absent-machines.ts';
 
 test('a machine without units is missed until it is back or no member', () => {
   const open = [{ key: 'machine/reported', code: 'machine-absent', title: '' }];
@@ -15,4 +15,15 @@ test('a machine without units is missed until it is back or no member', () => {
     { name: 'left', role: 'worker', revoked: { by: 'test' } },
   ]);
   expect(found.flatMap(({ machines }) => machines)).toEqual(['seen', 'reported', 'unseen']);
+});
+
+test.each([
+  ['old', { kind: 'restore' }, true],
+  ['old', { kind: 'restore', endedAt: 590_000 }, true],
+  ['old', { kind: 'restore', endedAt: 0 }, false],
+  ['old', { kind: 'move' }, false],
+  ['new', { kind: 'restore' }, false],
+] as const)('the alert about the %s machine waits for %j: %s', (machine, operation, waits) => {
+  const snapshot = { restore: { late: ['old'] }, dataOperations: new Map([['db', operation]]) };
+  expect(isBeingReplaced(snapshot, machine, 600_000)).toBe(waits);
 });

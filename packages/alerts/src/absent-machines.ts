@@ -1,4 +1,5 @@
-import type { clusterProblemsOf, ClusterSnapshot, Identity } from '@muster/core';
+import type { clusterProblemsOf, ClusterSnapshot, DataOperation, Identity } from '@muster/core';
+import type { Restore } from '@muster/core/recovery';
 
 /**
  * Returns a `machine-absent` problem for each missing machine. The regular problem ends with the
@@ -27,4 +28,25 @@ export function absentMachineProblems(
       why: 'it is off, its musterd is stopped, or it does not reach etcd',
       machines: [id],
     }));
+}
+
+/** This covers the time until `setup --restore` restores the next unit, or forgets the machines. */
+const betweenRestoresMs = 120_000;
+
+/**
+ * Whether a machine was lost before the cluster's restore, and data are being restored now. Its
+ * alert would advise `data restore`, which rolls the data back if somebody follows it later.
+ */
+export function isBeingReplaced(
+  snapshot: {
+    readonly restore: Pick<Restore, 'late'> | null;
+    readonly dataOperations: ReadonlyMap<string, Pick<DataOperation, 'kind' | 'endedAt'>>;
+  },
+  machine: string,
+  now: number,
+): boolean {
+  if (snapshot.restore?.late?.includes(machine) !== true) return false;
+  return [...snapshot.dataOperations.values()].some(
+    ({ kind, endedAt = now }) => kind === 'restore' && now - endedAt < betweenRestoresMs,
+  );
 }

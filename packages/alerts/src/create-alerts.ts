@@ -20,7 +20,7 @@ import { runAlertLoop } from './reporter.ts';
 import { createAlertSender } from './sender.ts';
 import type { AlertSenderOptions } from './sender.ts';
 import { groupProblemsBySubject, replaceServerNamesWithIds } from './subjects.ts';
-import { absentMachineProblems } from './absent-machines.ts';
+import { absentMachineProblems, isBeingReplaced } from './absent-machines.ts';
 
 interface AlertsOptions extends Pick<AlertSenderOptions, 'runUnit'>, ClockAndLog {
   readonly units: UnitRegistry;
@@ -117,6 +117,7 @@ async function observeProblems(
     problems.push(...absentMachineProblems(snapshot, access && holders));
   const isExcused = (machine: string, code: string): boolean =>
     rebootsAsPlanned(snapshot, machine) ||
+    (code === 'machine-absent' && isBeingReplaced(snapshot, machine, clock.now())) ||
     (code !== 'packages-stopped' && isRecoveringFromUpdate(snapshot, machine, clock.now()));
   return {
     subjects: groupProblemsBySubject(problems, names, isExcused),

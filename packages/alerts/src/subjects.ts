@@ -8,7 +8,7 @@ type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];
 export interface AlertSubject extends OngoingAlert {
   readonly why: string;
   readonly recovery?: readonly string[];
-  /** True if all affected machines reboot or undo an update. The alert neither begins nor ends. */
+  /** True if all affected machines are down as expected. The alert neither begins nor ends. */
   readonly isExcused: boolean;
 }
 

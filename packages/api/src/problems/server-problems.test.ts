@@ -1,3 +1,4 @@
+import { hashUnitFile, parseUnitFile } from '@muster/core';
 import type { SurveyedServer, ServerHealth } from '@muster/core/recovery';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import {
@@ -7,6 +8,7 @@ import {
   silentMember,
   wellMember,
 } from '../../../core/src/testing/servers.ts';
+import { encodeUnit } from '../../../registry/src/records/codec.ts';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeMaintenance } from '../../../registry/src/records/maintenance-codec.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
@@ -136,4 +138,19 @@ test.each<[string, Partial<ServerHealth>, Partial<ServerHealth>]>([
   expect((await beside(reporting(after))).causes).toMatchObject([
     { code, title: expect.stringContaining('m3'), remedy: expect.any(String), machines: [third] },
   ]);
+});
+
+test('the data of a dead server are restored before it is forgotten', async () => {
+  const unit = 'db.service';
+  const file =
+    '[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\nSticky=yes\nBackup=daily\n';
+  const { store, units } = api.cluster;
+  const keys = createKeyBuilder('/muster');
+  const hash = hashUnitFile(parseUnitFile(file));
+  const record = { hash, file, desiredState: 'launched', restarts: 0 } as const;
+  store.put(keys.file(hash), file);
+  store.put(keys.unit(unit), encodeUnit({ ...record, origin: { by: 'test' } }, 'nonce'));
+  await units.writePins([{ unit, pin: { machine: third }, expect: 0 }]);
+  const [first] = (await beside(dead)).causes;
+  expect(first?.remedy).toMatch(/data restore db.service\n.*machine forget/);
 });

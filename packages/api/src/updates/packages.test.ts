@@ -114,3 +114,11 @@ test('a destroyed sticky unit is not named as a limit of the rollback', async ()
   await report({ undo: { state: 'none' } });
   expect((await read('/v1/updates')).machines[1].packages.undo.stickyUnits).toEqual(['db.service']);
 });
+
+test('a new machine is told when it gets its updates', async () => {
+  await client.setUpdates('default', { install: 'all' });
+  made.setMachine(2, { system });
+  expect((await read('/v1/updates')).machines).toContainEqual(
+    expect.objectContaining({ machine: idOf(2), why: expect.stringContaining('within 6 hours') }),
+  );
+});

@@ -65,7 +65,11 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
   const updates = snapshot.packageUpdates.get(updateGroupOf(snapshot, machine));
   if (report === undefined) {
     const isLeftOut = updates?.install !== undefined && machine.system?.rebootNeed === 'no';
-    return isLeftOut ? { state: 'unknown', why: reasons.unavailable } : {};
+    const isNew = updates?.machines.includes(machine.id) === false;
+    const why = isNew
+      ? 'it is new, and joins the next download, usually within 6 hours'
+      : reasons.unavailable;
+    return isLeftOut ? { state: 'unknown', why } : {};
   }
   const { state, plan, keptBack, error = null, sourceError, grubNeedsDisk, undo } = report;
   const changes = plan.map(({ name, source = name, from = null, to, isSecurity = false }) => {

@@ -3,7 +3,7 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClientOptions, ConnectionTarget } from '@muster/client';
-import { succeeds, tryOrNull } from '@muster/core';
+import { manualPage, succeeds, tryOrNull } from '@muster/core';
 import { describeFsError, readFileWithLimit } from '@muster/project-files';
 import type { IssuedCertificates } from '@muster/protocol';
 import {
@@ -172,7 +172,7 @@ export function writeFileAtomically(file: string, text: string, mode = 0o644): v
 }
 
 const renewalMs = { direct: 3000, tunnel: 20_000 };
-const remedy = 'if the cluster has a new address, run "musterctl login ADDRESS"';
+const remedy = `if the cluster has a new address, run "musterctl login ADDRESS"; if its servers are lost, see ${manualPage('docs/runbooks/all-servers-gone.md')}`;
 
 export type TunnelOpener = (
   routes: readonly TunnelRoute[],

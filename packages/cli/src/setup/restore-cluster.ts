@@ -1,6 +1,11 @@
 import { escapeControls, messageOf } from '@muster/core';
 import type { BackupContents } from '@muster/core/recovery';
-import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
+import type {
+  DataOperationBody,
+  RestoreStatusBody,
+  UnitBody,
+  UnitStateBody,
+} from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import type { ResticEnv } from '../backups/read-restic-env.ts';
 import type { CommandContext } from '../connection/context.ts';
@@ -12,7 +17,12 @@ import { readLatestSnapshots } from './latest-snapshots.ts';
 import { refuse } from './plan.ts';
 import type { ClusterFacts } from './plan.ts';
 import { probeHost } from './probe.ts';
-import { remainingRestoreWork, restorePlanLines, restoreWarnings } from './restore-plan.ts';
+import {
+  crashLoopingUnits,
+  remainingRestoreWork,
+  restorePlanLines,
+  restoreWarnings,
+} from './restore-plan.ts';
 import type { LatestSnapshots } from './restore-plan.ts';
 import { saveDestinations, saveLogin } from './save-login.ts';
 import {
@@ -240,6 +250,7 @@ async function resumeCluster(
     await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
       noteFailure,
     );
+  await startCrashedUnits(setup).catch(noteFailure);
   failures.push(...(await prepareForOsUpdates(setup)));
   if (failures.length > 0)
     refuse(
@@ -251,6 +262,19 @@ async function resumeCluster(
       (error: unknown) =>
         warn(context, [`the restored cluster has no backup yet: ${messageOf(error)}`]),
     );
+}
+
+/** A unit may be broken for another reason, so the restore neither waits for it nor fails with it. */
+async function startCrashedUnits({ context, first: { host }, step }: Setup): Promise<void> {
+  const units = await askServer<UnitBody[]>(host, 'list-unit-files');
+  const states = await askServer<UnitStateBody[]>(host, 'list-units');
+  for (const unit of crashLoopingUnits(units, states))
+    await host
+      .change('musterctl', {
+        args: ['start', '--no-block', unit],
+        onLine: step(host, `starting ${unit} again`),
+      })
+      .catch((error: unknown) => warn(context, [messageOf(error)]));
 }
 
 /** The cluster's settings are known only now, so each host is prepared like one that joins. */

@@ -1,5 +1,10 @@
 import type { BackupContents } from '@muster/core/recovery';
-import { remainingRestoreWork, restorePlanLines, restoreWarnings } from './restore-plan.ts';
+import {
+  crashLoopingUnits,
+  remainingRestoreWork,
+  restorePlanLines,
+  restoreWarnings,
+} from './restore-plan.ts';
 
 const hour = 3_600_000;
 const contents: BackupContents = {
@@ -67,4 +72,16 @@ test('a machine is not forgotten if it is back, or if a unit would then start em
   const units = [{ name: 'mail.service', home: 'old-b' }];
   const cluster = { restoredAt: 10, present: ['old-c'], operations: [], units };
   expect(remainingRestoreWork(contents, cluster).forget).toEqual(['old-a']);
+});
+
+test.each([
+  ['launched', 'failed', 'start-limit-hit', ['web']],
+  ['launched', 'flapping', 'exit-code', ['web']],
+  ['launched', 'restarting', 'exit-code', ['web']],
+  ['launched', 'failed', 'exit-code', []],
+  ['launched', 'up', 'success', []],
+  ['loaded', 'failed', 'start-limit-hit', []],
+] as const)('%s, %s with %s: setup starts %j again', (desiredState, condition, result, names) => {
+  const states = [{ unit: 'web', condition, result }];
+  expect(crashLoopingUnits([{ name: 'web', desiredState }], states)).toEqual(names);
 });

@@ -1,7 +1,7 @@
 import { escapeControls } from '@muster/core';
 import type { BackupContents } from '@muster/core/recovery';
 import type { DataSnapshot } from '@muster/data';
-import type { DataOperationBody, UnitBody } from '@muster/protocol';
+import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import { formatByteSize } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
@@ -94,6 +94,24 @@ export function remainingRestoreWork(
       .map(({ unit }) => unit),
     forget: trialProjects === null ? lost.map(({ id }) => id) : [],
   };
+}
+
+/**
+ * Returns the units that systemd may have given up restarting while their database was missing.
+ * The report of a unit in a crash loop can be late, so one that still seems to restart counts too.
+ */
+export function crashLoopingUnits(
+  units: readonly Pick<UnitBody, 'name' | 'desiredState'>[],
+  states: readonly Pick<UnitStateBody, 'unit' | 'result' | 'condition'>[],
+): string[] {
+  const looping = states.filter(
+    ({ result, condition }) =>
+      result === 'start-limit-hit' || condition === 'flapping' || condition === 'restarting',
+  );
+  const names = new Set(looping.map(({ unit }) => unit));
+  return units
+    .filter(({ name, desiredState }) => desiredState === 'launched' && names.has(name))
+    .map(({ name }) => name);
 }
 
 function listOf(names: readonly string[]): string {

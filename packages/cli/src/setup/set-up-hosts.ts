@@ -179,7 +179,7 @@ export async function prepareSetup(
   const testsTunnel = cluster.isEncrypted && hosts.some((host) => host.step === 'join');
   const settingChanges = await planSettings(network, {
     ...options.settings,
-    ...(testsTunnel && { encrypts: true }),
+    ...(testsTunnel && { encrypts: true, extendsEncryption: true }),
   });
   return { ...network, context, options, source, newPackages, logins, step, settingChanges };
 }

@@ -24,6 +24,8 @@ export interface WantedSettings {
   readonly webhook?: { readonly url: string; readonly format: string | undefined };
   readonly updateWindow?: string;
   readonly encrypts?: true;
+  /** The cluster encrypts already, and hosts join it. */
+  readonly extendsEncryption?: true;
 }
 
 export function settingsOptions(): Option[] {

@@ -25,7 +25,7 @@ export async function planSettings(hosts: Hosts, wanted: WantedSettings): Promis
   if (certificates !== undefined && step !== 'init') await assertProxyStandsAlone(server);
   // The first backup comes last, so that it contains the other settings.
   return [
-    ...(wanted.encrypts ? [encryptionChange(server)] : []),
+    ...(wanted.encrypts ? [encryptionChange(server, wanted)] : []),
     ...(certificates === undefined ? [] : [certificatesChange(server, certificates)]),
     ...(webhook === undefined ? [] : [webhookChange(server, webhook)]),
     ...(await updatesChanges(hosts, updateWindow)),
@@ -58,9 +58,9 @@ async function assertProxyStandsAlone(server: Host): Promise<void> {
   ]);
 }
 
-function encryptionChange(server: Host): SettingChange {
+function encryptionChange(server: Host, { extendsEncryption }: WantedSettings): SettingChange {
   return {
-    name: 'encryption',
+    name: extendsEncryption ? 'encryption for the new hosts' : 'encryption',
     text: `WireGuard between the machines, on UDP port ${tunnelPort}`,
     apply: (onLine) =>
       server.change('musterctl', { args: ['cluster', 'set', 'encryption=on'], onLine }),

@@ -1,3 +1,4 @@
+import { unitsWithBackup } from '../data/backup-job.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import {
   diskBytesForBackup,
@@ -85,8 +86,19 @@ function remedyOf(
   if (machine === null) return { remedy: 'Bring it back.' };
   const forget = `musterctl machine forget ${machine}`;
   const replace = 'musterctl setup root@ANY-SERVER root@NEW-HOST';
+  const restores = unitsWithBackup(snapshot)
+    .filter((unit) => snapshot.pins.get(unit)?.machine === machine)
+    .map((unit) => `musterctl data restore ${unit}`);
+  const steps =
+    restores.length === 0
+      ? [`Bring it back, or give it up for good: ${forget}`]
+      : [
+          'Bring it back. If it is lost for good, restore its data first:',
+          ...restores,
+          `Then give it up: ${forget}`,
+        ];
   return {
-    remedy: `Bring it back, or give it up for good: ${forget}\nThen replace it: ${replace}`,
+    remedy: [...steps, `Then replace it: ${replace}`].join('\n'),
     recovery: [forget, replace],
   };
 }

@@ -7,7 +7,7 @@ import type { Model } from '../model/model.ts';
 import type { Plan } from '../placement/plan.ts';
 import { CopyUptimeTimer } from '../placement/up-timer.ts';
 import type { UpSinceTimes } from '../placement/up-timer.ts';
-import { planRestoreAcceptance } from '../restores/plan-acceptance.ts';
+import { planLostAddresses, planRestoreAcceptance } from '../restores/plan-acceptance.ts';
 import { planKeptCopyReleases } from '../restores/plan-releases.ts';
 import type { KeptCopyReleasePlan } from '../restores/plan-releases.ts';
 import { planRouteHostOwners } from '../routes/plan-hosts.ts';
@@ -68,6 +68,8 @@ export class RestoreController {
       const committed = changes.filter((_, i) => results[i] === 'committed');
       return logPlacementChanges(log, committed);
     }
+    const removals = planLostAddresses(model);
+    if (removals.length > 0) return writeAddresses(this.#context, removals);
     const circumstances = {
       failed: absent,
       isOnItsWay: () => true,

@@ -1,5 +1,11 @@
 import { isDown, isHolder, unitFactsIn } from '@muster/core';
-import type { Assignment, ClusterSnapshot, DueUnitWrite, PlacementChange } from '@muster/core';
+import type {
+  Assignment,
+  ClusterSnapshot,
+  DueUnitWrite,
+  PlacementChange,
+  UnitAddressesWrite,
+} from '@muster/core';
 import {
   newerPinNotes,
   undosPendingInHold,
@@ -61,6 +67,20 @@ export function planRestoreAcceptance(model: Model): PlacementChange[] {
       placement: placementOf(unit, { machines, failures: null }, left),
       ...pin,
     };
+  });
+}
+
+/**
+ * Removes the backup's addresses if no machine with units has returned. The cluster is on new
+ * machines then, and clients must not send their passwords to whoever has the old addresses now.
+ */
+export function planLostAddresses({ snapshot, assigned, kept }: Model): UnitAddressesWrite[] {
+  const { machines, addresses } = snapshot;
+  const hasUnits = (id: string): boolean => (assigned.get(id)?.size ?? 0) > 0;
+  if (kept.size > 0 || [...machines.keys()].some(hasUnits)) return [];
+  return [...addresses].flatMap(([unit, byMachine]) => {
+    const remove = [...byMachine.keys()].filter((id) => !machines.has(id));
+    return remove.length === 0 ? [] : { unit, put: [], remove };
   });
 }
 

@@ -345,3 +345,23 @@ test('a kept unit with Ports=auto that the backup lacks keeps its route and its 
   await pass();
   expect([await reach(), await cluster.kept(), jobs()]).toEqual([before, [], []]);
 });
+
+test.each([
+  ['new machines drops', 1, []],
+  ['a surviving machine keeps', 2, ['m3']],
+])('a restore on %s the address of a lost machine', async (_, count, expected) => {
+  await cluster.write('client.service', text(1, 'MachineID=m2'));
+  await apply({ 'db.service': text(1, 'MachineID=m3\nPorts=5432\nRoute=db.test\nCheck=none') });
+  await pass();
+  await cluster.restore(cluster.store.backup());
+  await cluster.bringBack(cluster.machines.slice(0, count));
+  await cluster.accept();
+  const { addresses, routes, restore: record } = await cluster.snapshot();
+  expect(record?.hold).toBe('over');
+  expect([...(addresses.get('db.service')?.keys() ?? [])]).toEqual(expected);
+  expect(routes.has('db.test')).toBe(true);
+
+  await cluster.bringBack(cluster.machines.slice(count));
+  await pass();
+  expect((await cluster.snapshot()).addresses.get('db.service')?.get('m3')?.isUp).toBe(true);
+});
