@@ -58,6 +58,20 @@ test('servers are joined with their members and reports; an older musterd has no
   );
 });
 
+test('a dead server that is removed while the survey waits for it is not listed', async () => {
+  const ask = async (): Promise<PolledEtcdMember[]> => {
+    const before = await roster.read();
+    const staying = before.servers.filter(({ hostname }) => hostname !== 'm3');
+    if (staying.length === before.servers.length) return [member(1), member(2)];
+    await roster.writeServers(before, staying);
+    return [member(1), member(2), member(3, silentMember)];
+  };
+  expect(await rows({ admin: { roster, survey: { ask } } })).toEqual([
+    'm1 true own',
+    'm2 true stored',
+  ]);
+});
+
 test('under the quota alarm the stored reports may be old, so the machines are asked', async () => {
   members = members.map((each) => ({ ...each, hasQuotaAlarm: true }));
   expect(await rows()).toEqual(['m1 true own', 'm2 true asked', 'm3 true undefined']);

@@ -50,9 +50,7 @@ export async function surveyExternalEtcd(admin: SurveyAdmin): Promise<ServerSurv
  */
 export async function surveyManagedServers(sources: ServerSurveySources): Promise<ServerSurvey> {
   const { admin, knownVoters, own, direct } = sources;
-  const asked = await admin.survey.ask();
-  const hasLeader = asked.some((member) => member.hasLeader);
-  const current = hasLeader ? await admin.roster.read().catch(() => null) : null;
+  const { asked, hasLeader, current } = await readMembersAndRoster(admin);
   const roster = current ?? admin.roster.lastRead;
   const listed = asked.length > 0 ? asked : knownVoters().map(unlistedVoter);
   const isWritable = current !== null && !asked.some(({ hasQuotaAlarm }) => hasQuotaAlarm);
@@ -66,6 +64,24 @@ export async function surveyManagedServers(sources: ServerSurveySources): Promis
   ]);
   const ownReport = own();
   return sorted(join(roster, members, [...(ownReport === null ? [] : [ownReport]), ...reports]));
+}
+
+/**
+ * Reads both again if they disagree. A dead server can be removed during the wait for its answer,
+ * and would then look like an unknown member, which `setup` counts as a server.
+ */
+async function readMembersAndRoster(admin: SurveyAdmin) {
+  const read = async () => {
+    const asked = await admin.survey.ask();
+    const hasLeader = asked.some((member) => member.hasLeader);
+    const current = hasLeader ? await admin.roster.read().catch(() => null) : null;
+    return { asked, hasLeader, current };
+  };
+  const first = await read();
+  const known = first.current?.servers.map(({ address }) => address);
+  return known === undefined || first.asked.every(({ host }) => known.includes(host))
+    ? first
+    : read();
 }
 
 function unlistedVoter(host: string): Member {
