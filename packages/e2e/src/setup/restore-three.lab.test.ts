@@ -1,8 +1,8 @@
-// lab: 500 s
+// lab: 600 s
 // needs: root:podman sshd curl rclone
 // suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
-import { pushImage, putFiles, registry, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
+import { serveImages } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 import { StorageServer } from '../data/storage-server.ts';
@@ -16,6 +16,7 @@ import {
   writeOnLaptop,
 } from './backed-up-applications.ts';
 import { Laptop } from './laptop.ts';
+import { followRunbook } from './runbook.ts';
 
 // The hosts lack muster. They have podman, because the lab prepares only such machines for containers.
 
@@ -31,25 +32,10 @@ const oldHosts = [2, 3, 4];
 const newHosts = [5, 6, 7];
 const restore = 'musterctl setup --yes m5 m6 m7 --restore restic.env';
 const onNewLaptop = (command: string) => laptop.sh(`export XDG_CONFIG_HOME=~/new; ${command}`);
+const onNewTerminal = (command: string) =>
+  laptop.onTerminal(`export XDG_CONFIG_HOME=~/new; ${command}`);
 const addressOf = async (machine: number) => (await lab.machine(machine)).address;
 let storage: StorageServer;
-
-async function serveImage(): Promise<void> {
-  const address = await addressOf(registryHost);
-  for (const machine of [registryHost, ...oldHosts, ...newHosts]) {
-    await lab.sh(machine, `echo ${address} registry.test >>/etc/hosts`);
-    await putFiles(lab, machine, {
-      '/etc/containers/registries.conf.d/lab.conf': `[[registry]]\nlocation="${registry}"\ninsecure=true\n`,
-    });
-  }
-  await putFiles(lab, registryHost, {
-    '/etc/docker/registry/config.yml':
-      'version: 0.1\nstorage: { filesystem: { rootdirectory: /var/lib/docker-registry } }\nhttp: { addr: ":5000" }\n',
-  });
-  await lab.sh(registryHost, 'systemctl restart docker-registry');
-  await untilPrinted(lab, registryHost, `busybox wget -qO- http://${registry}/v2/ || true`, '{}');
-  await pushImage(lab, '1');
-}
 
 afterAll(() => storage?.close());
 afterAll(() => lab.down());
@@ -57,7 +43,7 @@ afterAll(() => laptop.remove());
 
 test('three servers back up a SQLite service and a Compose project', async () => {
   await laptop.boot(7, 'podman', 'hello');
-  await serveImage();
+  await serveImages(lab);
   storage = await StorageServer.start(lab, 's3');
   await writeOnLaptop(laptop, 'restic.env', storage.env());
   await laptop.sh('musterctl setup --yes m2 m3 m4 --install hello --name live --backup restic.env');
@@ -81,7 +67,13 @@ test('after the loss of all servers, one command on a new laptop brings back eve
   await storage.start();
   await writeOnLaptop(laptop, 'restic.env', storage.env());
 
-  const said = await onNewLaptop(restore);
+  const said = await followRunbook('all-servers-gone.md', onNewTerminal, {
+    'root@node-4': 'm5',
+    'root@node-5': 'm6',
+    'root@node-6': 'm7',
+    nodejs: 'hello',
+    kim: 'nobody',
+  });
   expect(said).toMatch(/notes.service +\d[^]*wiki-web.service +\d[^]*The cluster is restored/);
   expect(said).not.toMatch(/warning|sesame/);
   for (const app of applications) {
@@ -106,4 +98,19 @@ test('a second run keeps the rows that are newer than the backup', async () => {
   await onNewLaptop(`musterctl run notes -- ${sqliteService.insert('three')}`);
   expect(await onNewLaptop(restore)).toContain('restored already');
   await untilRows(laptop, await addressOf(5), sqliteService, 'one\ntwo\nthree');
+});
+
+test('the runbook for a dead server brings back its data, and three servers', async () => {
+  await onNewLaptop('musterctl destroy --yes --project wiki; musterctl data backup notes');
+  const placement = await onNewLaptop('musterctl list-units notes.service -o json');
+  const { machines } = await lab.status();
+  const dead = machines.find(({ id }) => placement.includes(id))?.machine ?? 0;
+  const words = {
+    'root@node-1': `m${newHosts.find((machine) => machine !== dead)}`,
+    'root@node-4': `m${registryHost}`,
+    'node-2': await lab.sh(dead, 'hostname'),
+  };
+  await lab.kill(dead);
+  await followRunbook('dead-server.md', onNewTerminal, words);
+  await untilRows(laptop, await addressOf(registryHost), sqliteService, 'one\ntwo\nthree');
 });
