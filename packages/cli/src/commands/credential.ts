@@ -167,8 +167,10 @@ export async function followCredentialValue(
 function effect(copies: CredentialRestartsBody['copies'], restart: boolean): string {
   const units = new Set(copies.map(({ unit }) => unit)).size;
   if (units === 0) return 'No unit loads it.';
-  if (restart && copies.some(({ isOnce }) => isOnce))
+  if (restart && copies.every(({ isOnce }) => isOnce))
     return units === 1 ? '1 unit loads it.' : `${units} units load it.`;
+  if (restart && copies.some(({ isOnce }) => isOnce))
+    return `${units} units load it. Those without Once=yes are restarted, one at a time`;
   if (units === 1)
     return restart ? '1 unit loads it and is restarted' : '1 unit gets it at its next start.';
   return restart

@@ -172,7 +172,7 @@ export function writeFileAtomically(file: string, text: string, mode = 0o644): v
 }
 
 const renewalMs = { direct: 3000, tunnel: 20_000 };
-const remedy = `if the cluster has a new address, run "musterctl login ADDRESS"; if its servers are lost, see ${manualPage('docs/runbooks/all-servers-gone.md')}`;
+const remedy = `if the cluster has a new address, run "musterctl login ADDRESS"; otherwise see ${manualPage('docs/guides/troubleshooting.md')}`;
 
 export type TunnelOpener = (
   routes: readonly TunnelRoute[],

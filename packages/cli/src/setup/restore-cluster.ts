@@ -236,21 +236,12 @@ async function resumeCluster(
     units: await askServer<UnitBody[]>(host, 'list-unit-files'),
     operations: await askServer<DataOperationBody[]>(host, 'data', 'status', '--operations'),
   });
-  for (const unit of work.restore)
-    await host
-      .change('restore-data', { args: [unit], onLine: step(host, `restoring the data of ${unit}`) })
-      .catch((error: unknown) => {
-        noteFailure(error);
-        if (!snapshots.has(unit))
-          failures.push(
-            `If ${unit} was never backed up, start it without data: musterctl data restore --empty ${unit}`,
-          );
-      });
+  failures.push(...(await restoreData(setup, work.restore, snapshots)));
   if (work.forget.length > 0)
     await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
       noteFailure,
     );
-  await startCrashedUnits(setup).catch(noteFailure);
+  await startCrashedUnits(setup).catch((error: unknown) => warn(context, [messageOf(error)]));
   failures.push(...(await prepareForOsUpdates(setup)));
   if (failures.length > 0)
     refuse(
@@ -262,6 +253,35 @@ async function resumeCluster(
       (error: unknown) =>
         warn(context, [`the restored cluster has no backup yet: ${messageOf(error)}`]),
     );
+}
+
+/**
+ * Restores each unit, and returns the failures. A unit that has got its data but does not start may
+ * need a database that comes later, so it is started once more at the end.
+ */
+async function restoreData(
+  { first: { host }, step }: Setup,
+  units: readonly string[],
+  snapshots: LatestSnapshots,
+): Promise<string[]> {
+  const errors = new Map<string, string>();
+  const list = () => askServer<DataOperationBody[]>(host, 'data', 'status', '--operations');
+  const ended = (await list()).filter(({ phase }) => phase === 'over');
+  for (const unit of units)
+    await host
+      .change('restore-data', { args: [unit], onLine: step(host, `restoring the data of ${unit}`) })
+      .catch((error: unknown) => errors.set(unit, messageOf(error)));
+  for (const { unit, result, requestedAt } of await list()) {
+    const isOld = ended.some((each) => each.requestedAt === requestedAt);
+    if (isOld || result !== 'done' || !errors.delete(unit)) continue;
+    await host
+      .change('musterctl', { args: ['start', unit], onLine: step(host, `starting ${unit} again`) })
+      .catch((error: unknown) => errors.set(unit, messageOf(error)));
+  }
+  return [...errors].flatMap(([unit, error]) => {
+    const hint = `If ${unit} was never backed up, start it without data: musterctl data restore --empty ${unit}`;
+    return snapshots.has(unit) ? [error] : [error, hint];
+  });
 }
 
 /** A unit may be broken for another reason, so the restore neither waits for it nor fails with it. */

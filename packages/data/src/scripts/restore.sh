@@ -59,8 +59,8 @@ assert_repository_answers() {
     return 0
   fi
   says_no_repository "$reason" || fail "cannot open the repository: $reason"
-  fail 'the storage has no backup of this unit: "musterctl data backup UNIT" makes the first one.' \
-    "If there should be one, check the unit's name and the storage's location"
+  fail 'the storage has no backup of this unit.' \
+    "If there should be one, check the unit's name and the storage's location. restic says: $reason"
 }
 
 step_snapshots() {

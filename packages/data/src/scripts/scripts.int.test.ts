@@ -147,7 +147,7 @@ describe('restore', () => {
   test('says in its own words that there is no backup yet', () => {
     fakeProgram('restic', 'echo "Fatal: repository does not exist" >&2; exit 1');
     expect(() => restore('snapshots', 'db.service')).toThrow(
-      /the storage has no backup of this unit.*location\n$/,
+      /the storage has no backup of this unit.*location.*repository does not exist/,
     );
   });
 

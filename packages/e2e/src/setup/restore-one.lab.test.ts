@@ -24,6 +24,18 @@ const test = sequenceIn(lab);
 const laptop = new Laptop(lab);
 let storage: StorageServer;
 
+/** These units crash without the name of `notes`. The one with data is restored before it. */
+const client = `[Service]
+ExecStartPre=getent hosts notes.muster
+ExecStart=sleep infinity
+Restart=always
+[X-Fleet]
+MinReadySec=0`;
+const clients = {
+  'app-web': client,
+  'app-files': `${client}\nSticky=yes\nBackup=yearly\n[Service]\nStateDirectory=app`,
+};
+
 afterAll(() => storage?.close());
 afterAll(() => lab.down());
 afterAll(() => laptop.remove());
@@ -34,7 +46,11 @@ test('a server backs up itself and a SQLite service, and is lost', async () => {
   await writeOnLaptop(laptop, 'restic.env', storage.env());
   await laptop.sh('musterctl setup --yes m1 --backup restic.env');
   await deployAndBackUp(laptop, (await lab.machine(1)).address, sqliteService);
-  await laptop.sh('musterctl backup-storage run');
+  for (const [name, text] of Object.entries(clients))
+    await writeOnLaptop(laptop, `app/${name}.service`, text);
+  await laptop.sh('musterctl apply --yes --project app app');
+  await lab.sh(1, 'echo kept >/var/lib/app/file');
+  await laptop.sh('musterctl data backup app-files; musterctl backup-storage run');
   await lab.kill(1);
 });
 
@@ -48,6 +64,16 @@ test('one command on the old laptop brings both back on another host', async () 
     () => laptop.sh('musterctl status --exit-code; echo well').catch(String),
     /well$/,
   );
+});
+
+test('clients that have crashed during the restore run, and never got the old address', async () => {
+  expect(await lab.sh(2, 'systemctl is-active app-web app-files; cat /var/lib/app/file')).toBe(
+    'active\nactive\nkept',
+  );
+  const log = await lab.sh(2, 'journalctl -qo cat -u app-web -u app-files');
+  expect(log).toContain('Failed to start app-files');
+  expect(log).toContain((await lab.machine(2)).address);
+  expect(log).not.toContain((await lab.machine(1)).address);
 });
 
 test('a used storage, a wrong password and a cluster that works are refused, and no backup stays on the host', async () => {

@@ -22,14 +22,20 @@ function addUpdates(scene: Scene, more: Partial<PackageUpdates>): void {
   addToSnapshot(scene, { packageUpdates: new Map([['default', updates]]) });
 }
 
-test.each<[string, Partial<PackageUpdates>, number]>([
-  ['a canary that can roll back', { canary, rollback: true }, 2],
-  ['a canary that cannot', { canary }, 10],
-  ['a canary after its failure', { canary: { ...canary, failure: 'any' }, rollback: true }, 10],
-  ['a reboot without packages', { rollback: true }, 10],
-])('a crash loop ends the check of %s', (_, updates, minutes) => {
+test.each<[string, Partial<PackageUpdates>, number, 'active' | 'activating']>([
+  ['a canary that can roll back', { canary, rollback: true }, 2, 'activating'],
+  ['such a canary whose service has recovered', { canary, rollback: true }, 10, 'active'],
+  ['a canary that cannot', { canary }, 10, 'activating'],
+  [
+    'a canary after its failure',
+    { canary: { ...canary, failure: 'any' }, rollback: true },
+    10,
+    'activating',
+  ],
+  ['a reboot without packages', { rollback: true }, 10, 'activating'],
+])('a crash loop ends the check of %s', (_, updates, minutes, state) => {
   const s = new Scene().run('', { a: 'm1' }).system({ version: '2', rebootNeed: 'no' });
-  s.task('checking').cluster.state('a.service', 'm1', 'active', { flapping: 5 });
+  s.task('checking').cluster.state('a.service', 'm1', state, { flapping: 5 });
   addUpdates(s, updates);
   s.elapsedMs = minutes * minuteMs - 1;
   expect(s.decide()?.next).toBeUndefined();

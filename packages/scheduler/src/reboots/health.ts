@@ -6,6 +6,7 @@ import {
   hasJobFinished,
   hasReachedDesiredState,
   healthStatusOn,
+  isRunning,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
 import type { Reboot, RebootContext } from './context.ts';
@@ -64,10 +65,11 @@ function tunnelProblem({ snapshot }: Model, { id, tunnel }: Machine): string | n
     : null;
 }
 
-/** Whether a unit that was healthy before the reboot is in a crash loop. */
+/** Whether a unit that was healthy before the reboot is in a crash loop, and has not recovered. */
 export function hasNewCrashLoop(model: Model, reboot: Reboot): boolean {
   return checkedUnits(model, reboot).some(
-    (name) => conditionOn(model, name, reboot.id) === 'flapping',
+    (name) =>
+      conditionOn(model, name, reboot.id) === 'flapping' && !isRunning(model, name, reboot.id),
   );
 }
 
