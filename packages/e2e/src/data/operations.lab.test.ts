@@ -150,7 +150,8 @@ describe('interruptions', () => {
     let following = Promise.resolve('');
     await whileStopping(restore, async () => {
       await expect(ctl('data cancel db')).rejects.toThrow('too late');
-      following = ctl('data restore db');
+      following = lab.sh(1, 'musterctl data restore db >/srv/log 2>&1 && cat /srv/log');
+      await untilText(() => lab.sh(1, 'cat /srv/log'), /Stopping/);
       await lab.sh(await cluster.settled(), 'systemctl restart musterd');
       await cluster.settled();
     });
