@@ -28,7 +28,7 @@ test.each<[string, Partial<PackageUpdates>, number, 'active' | 'activating']>([
   ['a canary that cannot', { canary }, 10, 'activating'],
   [
     'a canary after its failure',
-    { canary: { ...canary, failure: 'any' }, rollback: true },
+    { canary: { ...canary, failure: { why: 'any', at: 0 } }, rollback: true },
     10,
     'activating',
   ],

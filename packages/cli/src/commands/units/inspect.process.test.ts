@@ -153,7 +153,7 @@ describe('status', () => {
 describe('journal', () => {
   test('says only on a terminal that --since keeps the limit of lines', async () => {
     const args = ['journal', '--since=1h', 'web'];
-    expect(await cli().onTerminal('musterctl', args)).toContain('"-n all" shows');
+    expect(await cli().onTerminal('musterctl', args, {})).toContain('"-n all" shows');
     expect(await musterctl(...args)).toMatchObject({ status: 0, err: '' });
   });
 
