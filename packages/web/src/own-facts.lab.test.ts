@@ -24,7 +24,7 @@ beforeAll(async () => {
     '/srv/backup.env': 'RESTIC_REPOSITORY=/mnt/shared\nRESTIC_PASSWORD=sesame\n',
     '/srv/wiki/muster.yaml': 'project: wiki\n',
     '/srv/wiki/wiki.service': `[Service]
-ExecStart=sh -c 'head -c 3M /dev/zero >/var/lib/wiki/rows; env >/run/wiki.env; while sleep 0.1; do :; done'
+ExecStart=sh -c 'dd if=/dev/zero of=/var/lib/wiki/rows bs=3M count=1 conv=notrunc; env >/run/wiki.env; while sleep 0.1; do :; done'
 StateDirectory=wiki
 EnvironmentFile=-/run/credstore/wiki-env
 [X-Fleet]

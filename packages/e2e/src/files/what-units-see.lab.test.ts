@@ -91,6 +91,7 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
       const text = service(lines, 'Files=dist:/opt/shop\nFiles=shop.yaml:/opt/shop/etc/shop.yaml');
       await put({ 'old.service': text, 'new.service': text });
       expect((await ctl('verify old.service')).match(/old\.service:\d.*/g)).toEqual([
+        expect.stringContaining('warning: dist/a.env may have secrets'),
         expect.stringContaining('warning: admins and all machines can read ./shop.yaml'),
       ]);
       await ctl('start old new');
