@@ -27,12 +27,6 @@ export function describeInstallFailure(log: string): string {
   // For a package's script that is only the exit status, and the script's output has the cause.
   const [, ...outputs] = log.slice(0, error.index).split(/^(?:Setting up|Preparing to unpack) .*/m);
   const output = error[0].includes(' script ') ? outputs.at(-1)?.trim().slice(-300) : '';
-  const [, name, status] = /(\S+) package post-?inst.* exit status (\d+)/.exec(error[0]) ?? [];
-  if (name !== undefined) {
-    const what = `the package ${name} could not be set up: its post-installation script ended with status ${status}`;
-    const end = output ? `, after printing: ${output}` : '';
-    return toShortLine(`${what}${end}`, maxLength);
-  }
   return toShortLine(output ? `${error[0]}, after: ${output}` : error[0], maxLength);
 }
 
