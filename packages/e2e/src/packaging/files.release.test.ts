@@ -9,7 +9,7 @@ const current = `${builds}/current`;
 const debVersion = version.replace('-', '~');
 
 describe.each([
-  [`muster-${version}.tgz`, 2.5],
+  [`muster-${version}.tgz`, 2],
   [`muster-${version}-linux-x64`, 115],
   [`muster-${version}-linux-arm64`, 115],
   [`muster_${debVersion}_amd64.deb`, 45],
