@@ -1,4 +1,3 @@
-import { fileURLToPath } from 'node:url';
 import { brotliCompressSync } from 'node:zlib';
 import { build } from 'esbuild';
 
@@ -9,9 +8,16 @@ import { build } from 'esbuild';
  * @param inputs - the paths of the libraries' files are added to this array
  */
 export function lateLibraries(options, inputs = []) {
-  const load = async ({ path }) => {
-    const own = { banner: {}, entryPoints: [path], write: false, metafile: true };
-    const { outputFiles, metafile } = await build({ ...options, ...own });
+  const load = async ({ path: name }) => {
+    const { outputFiles, metafile } = await build({
+      ...options,
+      banner: {},
+      stdin: { contents: `export * from '${name}';`, resolveDir: import.meta.dirname },
+      // esbuild can leave out the unused parts only of ES modules.
+      mainFields: ['module', 'main'],
+      write: false,
+      metafile: true,
+    });
     inputs.push(...Object.keys(metafile.inputs));
     const packed = brotliCompressSync(outputFiles[0].contents).toString('base64');
     const text = `require('node:zlib').brotliDecompressSync(Buffer.from('${packed}', 'base64')).toString()`;
@@ -22,15 +28,12 @@ export function lateLibraries(options, inputs = []) {
   return {
     name: 'late-libraries',
     setup(bundle) {
-      bundle.onLoad({ filter: /[\\/]x509\.cjs\.js$/ }, load);
-      // In its own package, esbuild would take the replacement for an ES module.
-      bundle.onResolve({ filter: /^age-encryption$/ }, ({ path }) => ({
+      // In the library's own package, esbuild could take the replacement for an ES module.
+      bundle.onResolve({ filter: /^(?:age-encryption|@peculiar\/x509)$/ }, ({ path }) => ({
         path,
         namespace: 'packed',
       }));
-      bundle.onLoad({ filter: /^/, namespace: 'packed' }, ({ path }) =>
-        load({ path: fileURLToPath(import.meta.resolve(path)) }),
-      );
+      bundle.onLoad({ filter: /^/, namespace: 'packed' }, load);
     },
   };
 }

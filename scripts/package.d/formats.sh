@@ -2,7 +2,7 @@
 # shellcheck shell=bash
 
 # The same files as `npm pack` in the checkout gives, without what only developers need in
-# package.json.
+# package.json, and with musterd compressed.
 make_tgz() {
   local root=$WORK/npm
   install -D -m 0644 -t "$root" LICENSE
@@ -10,6 +10,7 @@ make_tgz() {
   cp -r packaging "$root/"
   chmod -R u=rwX,go=rX,a-s "$root/packaging"
   cp -r "$WORK/dist" "$root/"
+  node scripts/package.d/compress-program.mjs "$root/dist/musterd.cjs"
   node -p 'const { name, description, license, engines, bin, files } = require("./package.json");
     JSON.stringify({ name, version: process.argv[1], description, license, engines, bin, files }, null, 2)' \
     "$VERSION" >"$root/package.json"
