@@ -17,6 +17,7 @@ export { writeCordon, requestDrain } from './machines/write-maintenance.ts';
 export { planUnits } from './units/explain-units.ts';
 export { destroyUnits } from './units/destroy-units.ts';
 export { writeUnits } from './units/write-units.ts';
+export { renderCredentialRestarts } from './credentials/render-credentials.ts';
 export { setCredential, undoCredential } from './credentials/write-credential.ts';
 export { applyProject, planProject } from './projects/apply-project.ts';
 export { undoFailedRevisions } from './projects/atomic-undo.ts';

@@ -65,11 +65,8 @@ export function renderCredentialRestarts(
     if (snapshot.machines.get(copy.machine)?.awaySince !== null) {
       return { state: 'skipped', reason: 'its machine is absent or away' };
     }
-    if (copy.run != null && copy.run.outcome !== 'open') {
-      const ended = isOnceJobDone(copy.run.outcome) ? 'finished' : 'failed';
-      const reason = `its last run has ${ended}, and with Once=yes only \`musterctl restart ${copy.unit}\` runs it again`;
-      return { state: 'skipped', reason };
-    }
+    if (copy.run != null && copy.run.outcome !== 'open')
+      return afterRun(snapshot, copy, credential);
     if (!isDue(copy)) return afterTurn(snapshot, copy, name);
     const turn = turns?.get(copy.unit);
     return { state: turn?.isStuck === true ? 'stuck' : 'waiting', reason: turn?.reason ?? null };
@@ -91,6 +88,20 @@ export function renderCredentialRestarts(
     i > 0 ? copy : { ...copy, state: 'failed' as const, reason },
   );
   return { revision: snapshot.revision, copies: marked, rollback };
+}
+
+/** A run that ended before the value was stored says nothing about that value. */
+function afterRun(
+  snapshot: ClusterSnapshot,
+  { unit, run }: Assignment,
+  credential: Credential,
+): Progress {
+  const isDone = isOnceJobDone(run?.outcome);
+  const hasEndedSince = (snapshot.runs.get(unit)?.modRevision ?? 0) > credential.modRevision;
+  return {
+    state: hasEndedSince && !isDone ? 'failed' : 'skipped',
+    reason: `its last run has ${isDone ? 'finished' : 'failed'}, and with Once=yes only \`musterctl restart ${unit}\` runs it again`,
+  };
 }
 
 function afterTurn(snapshot: ClusterSnapshot, copy: Assignment, credential: string): Progress {

@@ -1,3 +1,4 @@
+import { renderCredentialRestarts } from '@muster/api';
 import type { UnitWriteRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
@@ -146,6 +147,22 @@ test('a failed run is not repeated, and an undo leaves it behind', async () => {
   expect(await cluster.rollout()).toMatchObject({ state: 'stuck' });
   expect(await cluster.apply({ undo: 0 })).toMatchObject({ state: 'done' });
   expect(runs).toEqual(['a', 'b']);
+});
+
+test('a failed run counts against the secret that it waited for, but not against a later one', async () => {
+  const setSecret = async (value: string) => {
+    await cluster.setCredential('key', value);
+    await cluster.clock.advance(15_000);
+    const snapshot = await cluster.snapshot();
+    return [...snapshot.credentials.values()].flatMap(
+      (credential) => renderCredentialRestarts(snapshot, createExplainer(), credential).copies,
+    );
+  };
+  await launch(`${jobFile('a', { program: 'false' })}[Service]\nLoadCredential=key\n`);
+  expect(runs).toEqual([]);
+  expect(await setSecret('wrong')).toMatchObject([{ state: 'failed' }]);
+  expect(await setSecret('right')).toMatchObject([{ state: 'skipped' }]);
+  expect(runs).toEqual(['a']);
 });
 
 test('a rollout tells a failed job from a service that is down', async () => {
