@@ -75,6 +75,7 @@ export async function awaitOutcome(
       .catch((second: unknown) => say(`warning: ${messageOf(second)}`));
     throw error;
   }
+  if (request.waitForStart === false) return state;
   try {
     await clientCluster(context, timeout).awaitUnits(launched, 'launched', revision);
     return state;

@@ -10,6 +10,8 @@ export interface DataRequest extends Pick<
   readonly nameOf: (id: string) => string;
   /** The value of --timeout. It limits each wait for the cluster, but not the copying. */
   readonly timeout?: number | undefined;
+  /** False to return as soon as the data are in place and the units are launched. */
+  readonly waitForStart?: boolean | undefined;
 }
 
 /** How an operation has ended, whether the leader or this process has carried it out. */

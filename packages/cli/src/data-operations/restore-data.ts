@@ -19,6 +19,7 @@ interface DataRestoreRequest extends ConfirmOptions, RepositoryAccess {
   /** The beginning of a snapshot's id, or `empty`. */
   readonly snapshot: string | undefined;
   readonly isPartial?: true | undefined;
+  readonly waitForStart?: boolean;
 }
 
 /**
@@ -30,16 +31,16 @@ export async function restoreData(
   context: CommandContext,
   wish: DataRestoreRequest,
 ): Promise<string> {
-  const { terminal } = context;
   const client = context.connect();
   const { unit } = wish.backup;
   const nameOf = await hostnameResolver(client);
-  const request = { kind: 'restore', unit, nameOf, timeout: wish.timeout } as const;
+  const { timeout, waitForStart } = wish;
+  const request = { kind: 'restore', unit, nameOf, timeout, waitForStart } as const;
   const operation = (await client.dataOperations()).find(
     (each) => each.unit === unit && each.kind === 'restore' && each.phase !== 'over',
   );
   const earlier =
-    operation ?? (await readClientOperation(clientCluster(context, wish.timeout), request));
+    operation ?? (await readClientOperation(clientCluster(context, timeout), request));
   // A restore from a backup of the cluster may have ended long ago, with a snapshot that is old now.
   const isStale = operation?.result === 'abandoned';
   const hasNewSource = wish.source !== undefined && wish.source.unit !== earlier?.source?.unit;
@@ -70,7 +71,7 @@ export async function restoreData(
   let snapshot: string;
   // The leader decides whether one of its own records still proves that the data are installed.
   if (isSame && operation === undefined && earlier?.phase === 'starting') {
-    terminal.printError(
+    context.terminal.printError(
       'An interrupted restore has installed the data. Only that one is finished now.',
     );
     snapshot = begunWith;
@@ -82,7 +83,7 @@ export async function restoreData(
         : await showSnapshot(context, { ...wish, ...options, snapshot: id }, plan);
     if (id === 'empty') warnOfJobsAfter(context, plan, 0);
     const what = id === 'empty' ? 'without data' : 'with these data';
-    await confirm(terminal, wish, `Stop ${unit}, and put it on ${hostname} ${what}?`);
+    await confirm(context.terminal, wish, `Stop ${unit}, and put it on ${hostname} ${what}?`);
   }
   await carryOutDataOperation(context, { ...request, ...options, to: plan.machine, snapshot });
   return hostname;

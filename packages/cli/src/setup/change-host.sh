@@ -254,7 +254,7 @@ run_step() {
     turn-off-unattended-upgrades) turn_off_unattended_upgrades ;;
     fetch-backup) fetch_backup "$@" ;;
     restore) restore_cluster "$@" ;;
-    restore-data) musterctl data restore --yes "$@" ;;
+    restore-data) musterctl data restore --yes --no-wait-for-start "$@" ;;
     end-restore) end_restore ;;
     musterctl) musterctl "$@" ;;
     *)

@@ -1,11 +1,6 @@
 import { escapeControls, messageOf } from '@muster/core';
 import type { BackupContents } from '@muster/core/recovery';
-import type {
-  DataOperationBody,
-  RestoreStatusBody,
-  UnitBody,
-  UnitStateBody,
-} from '@muster/protocol';
+import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import type { ResticEnv } from '../backups/read-restic-env.ts';
 import type { CommandContext } from '../connection/context.ts';
@@ -17,13 +12,9 @@ import { readLatestSnapshots } from './latest-snapshots.ts';
 import { refuse } from './plan.ts';
 import type { ClusterFacts } from './plan.ts';
 import { probeHost } from './probe.ts';
-import {
-  crashLoopingUnits,
-  remainingRestoreWork,
-  restorePlanLines,
-  restoreWarnings,
-} from './restore-plan.ts';
+import { remainingRestoreWork, restorePlanLines, restoreWarnings } from './restore-plan.ts';
 import type { LatestSnapshots } from './restore-plan.ts';
+import { restoreUnits, startCrashedUnits } from './restore-units.ts';
 import { saveDestinations, saveLogin } from './save-login.ts';
 import {
   assertMembersPresent,
@@ -230,13 +221,14 @@ async function resumeCluster(
   const added = newPackages.filter((name) => !contents.packages.includes(name));
   if (added.length > 0) await rememberPackages(host, added).catch(noteFailure);
   const { restore } = await askServer<RestoreStatusBody>(host, 'accept', '--dry-run');
+  const restoredAt = restore?.at ?? Infinity;
   const work = remainingRestoreWork(contents, {
-    restoredAt: restore?.at ?? Infinity,
+    restoredAt,
     present: (await askServer<ClusterFacts['present']>(host, 'list-machines')).map(({ id }) => id),
     units: await askServer<UnitBody[]>(host, 'list-unit-files'),
     operations: await askServer<DataOperationBody[]>(host, 'data', 'status', '--operations'),
   });
-  failures.push(...(await restoreData(setup, work.restore, snapshots)));
+  failures.push(...(await restoreUnits(setup, work.restore, { snapshots, restoredAt })));
   if (work.forget.length > 0)
     await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
       noteFailure,
@@ -253,48 +245,6 @@ async function resumeCluster(
       (error: unknown) =>
         warn(context, [`the restored cluster has no backup yet: ${messageOf(error)}`]),
     );
-}
-
-/**
- * Restores each unit, and returns the failures. A unit that has got its data but does not start may
- * need a database that comes later, so it is started once more at the end.
- */
-async function restoreData(
-  { first: { host }, step }: Setup,
-  units: readonly string[],
-  snapshots: LatestSnapshots,
-): Promise<string[]> {
-  const errors = new Map<string, string>();
-  const list = () => askServer<DataOperationBody[]>(host, 'data', 'status', '--operations');
-  const ended = (await list()).filter(({ phase }) => phase === 'over');
-  for (const unit of units)
-    await host
-      .change('restore-data', { args: [unit], onLine: step(host, `restoring the data of ${unit}`) })
-      .catch((error: unknown) => errors.set(unit, messageOf(error)));
-  for (const { unit, result, requestedAt } of await list()) {
-    const isOld = ended.some((each) => each.requestedAt === requestedAt);
-    if (isOld || result !== 'done' || !errors.delete(unit)) continue;
-    await host
-      .change('musterctl', { args: ['start', unit], onLine: step(host, `starting ${unit} again`) })
-      .catch((error: unknown) => errors.set(unit, messageOf(error)));
-  }
-  return [...errors].flatMap(([unit, error]) => {
-    const hint = `If ${unit} was never backed up, start it without data: musterctl data restore --empty ${unit}`;
-    return snapshots.has(unit) ? [error] : [error, hint];
-  });
-}
-
-/** A unit may be broken for another reason, so the restore neither waits for it nor fails with it. */
-async function startCrashedUnits({ context, first: { host }, step }: Setup): Promise<void> {
-  const units = await askServer<UnitBody[]>(host, 'list-unit-files');
-  const states = await askServer<UnitStateBody[]>(host, 'list-units');
-  for (const unit of crashLoopingUnits(units, states))
-    await host
-      .change('musterctl', {
-        args: ['start', '--no-block', unit],
-        onLine: step(host, `starting ${unit} again`),
-      })
-      .catch((error: unknown) => warn(context, [messageOf(error)]));
 }
 
 /** The cluster's settings are known only now, so each host is prepared like one that joins. */

@@ -2,6 +2,7 @@ import type { BackupContents } from '@muster/core/recovery';
 import {
   crashLoopingUnits,
   remainingRestoreWork,
+  restoredUnits,
   restorePlanLines,
   restoreWarnings,
 } from './restore-plan.ts';
@@ -66,6 +67,17 @@ test.each([
 ] as const)('a unit that %s', (_, home, present, operations, isRestored) => {
   const cluster = { restoredAt: 10, present, operations, units: [{ name: 'db.service', home }] };
   expect(remainingRestoreWork(contents, cluster).restore).toEqual(isRestored ? ['db.service'] : []);
+});
+
+test.each([
+  ['has got its data', {}, 'launched', 1],
+  ['was stopped since', {}, 'loaded', 0],
+  ['was restored before the backup', { at: 9 }, 'launched', 0],
+  ['was only moved', { kind: 'move' }, 'launched', 0],
+] as const)('the wait for a unit that %s', (_, change, desiredState, count) => {
+  const done = { ...operation, result: 'done' as const, launched: ['db.service'], ...change };
+  const units = [{ name: 'db.service', desiredState }];
+  expect(restoredUnits({ restoredAt: 10, units, operations: [done] })).toHaveLength(count);
 });
 
 test('a machine is not forgotten if it is back, or if a unit would then start empty', () => {

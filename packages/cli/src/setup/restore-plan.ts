@@ -97,6 +97,31 @@ export function remainingRestoreWork(
 }
 
 /**
+ * Returns the units that have got their data since the cluster's restore, also in an earlier run,
+ * each with the units that were launched for it and that nobody has stopped since.
+ */
+export function restoredUnits(cluster: {
+  readonly restoredAt: number;
+  readonly units: readonly Pick<UnitBody, 'name' | 'desiredState'>[];
+  readonly operations: readonly Pick<
+    DataOperationBody,
+    'unit' | 'kind' | 'result' | 'at' | 'launched'
+  >[];
+}): { readonly unit: string; readonly launched: string[] }[] {
+  const { restoredAt, units, operations } = cluster;
+  const desired = new Map(units.map(({ name, desiredState }) => [name, desiredState]));
+  return operations
+    .filter(
+      ({ kind, result, at }) => kind === 'restore' && result === 'done' && (at ?? 0) > restoredAt,
+    )
+    .map(({ unit, launched }) => ({
+      unit,
+      launched: launched.filter((name) => desired.get(name) === 'launched'),
+    }))
+    .filter(({ launched }) => launched.length > 0);
+}
+
+/**
  * Returns the units that systemd may have given up restarting while their database was missing.
  * The report of a unit in a crash loop can be late, so one that still seems to restart counts too.
  */

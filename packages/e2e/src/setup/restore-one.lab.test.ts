@@ -34,6 +34,16 @@ MinReadySec=0`;
 const clients = {
   'app-web': client,
   'app-files': `${client}\nSticky=yes\nBackup=yearly\n[Service]\nStateDirectory=app`,
+  // This one does not crash, but its start ends only after the restore of `notes`.
+  'app-waits': `[Service]
+ExecStartPre=sh -c 'date >/var/lib/waits/file; until getent hosts notes.muster; do sleep 1; done'
+ExecStart=sleep infinity
+TimeoutStartSec=infinity
+StateDirectory=waits
+[X-Fleet]
+MinReadySec=0
+Sticky=yes
+Backup=yearly`,
 };
 
 afterAll(() => storage?.close());
@@ -50,6 +60,7 @@ test('a server backs up itself and a SQLite service, and is lost', async () => {
     await writeOnLaptop(laptop, `app/${name}.service`, text);
   await laptop.sh('musterctl apply --yes --project app app');
   await lab.sh(1, 'echo kept >/var/lib/app/file');
+  await laptop.sh('musterctl data backup app-waits');
   await laptop.sh('musterctl data backup app-files; musterctl backup-storage run');
   await lab.kill(1);
 });
@@ -66,10 +77,10 @@ test('one command on the old laptop brings both back on another host', async () 
   );
 });
 
-test('clients that have crashed during the restore run, and never got the old address', async () => {
-  expect(await lab.sh(2, 'systemctl is-active app-web app-files; cat /var/lib/app/file')).toBe(
-    'active\nactive\nkept',
-  );
+test('clients that have crashed or waited during the restore run, and never got the old address', async () => {
+  expect(
+    await lab.sh(2, 'systemctl is-active app-web app-files app-waits; cat /var/lib/app/file'),
+  ).toBe('active\nactive\nactive\nkept');
   const log = await lab.sh(2, 'journalctl -qo cat -u app-web -u app-files');
   expect(log).toContain('Failed to start app-files');
   expect(log).toContain((await lab.machine(2)).address);

@@ -36,6 +36,7 @@ interface RestoreOptions extends ConfirmOptions, SnapshotOptions {
   readonly to?: string;
   readonly partial?: true;
   readonly empty?: boolean;
+  readonly waitForStart: boolean;
   readonly timeout?: number;
 }
 
@@ -82,6 +83,7 @@ export function defineDataVerb(data: Command, context: CommandContext): void {
         'partial',
       ]),
     )
+    .option('--no-wait-for-start', 'return once the data are in place, while the unit starts')
     .addOption(yesOption())
     .action((unit: string, _: unknown, verb: Command) =>
       restore(context, unit, verb.optsWithGlobals<RestoreOptions>()),
