@@ -10,9 +10,17 @@ import path from 'node:path';
 import { build } from 'esbuild';
 import { createCodeCache, openCodeCache, uncachedMark } from './code-cache.mjs';
 
-/** This code serves commands that take seconds, so its cache would only enlarge the packages. */
-const slowCode =
-  /(?:cli|project-files)\/src\/(?:backups|compose|data-\w+|file-changes|servers|setup|sync|web)\/|\/tar\//;
+/** This code serves commands that take seconds or are rare, so its cache would only enlarge the packages. */
+const slowCode = [
+  /cli\/src\/(?:backups|compose|data-\w+|environments|file-changes|runs|servers|setup|sync|updates|web)\//,
+  /cli\/src\/commands\/(?:access|machines|projects|servers)\/(?!list-)/,
+  /cli\/src\/projects\/(?:apply|plan|wait)-/,
+  /cli\/src\/files\/(?:read-bundle|upload-bundles)/,
+  /project-files\/src\/(?:compose|directory)\//,
+  /core\/src\/confinement\/(?:allow-list|confine-unit)/,
+  /\/(?:tar|ignore)\//,
+];
+const isSlowCode = (file) => slowCode.some((pattern) => pattern.test(file));
 
 /** Like esbuild's `build` with one entry point, an `outfile` and an external source map. */
 export async function buildSplit({ outfile, banner, entryPoints, plugins, ...options }) {
@@ -41,7 +49,7 @@ export async function buildSplit({ outfile, banner, entryPoints, plugins, ...opt
     // esbuild's keys have forward slashes, also on Windows.
     const output = path.relative('.', path.resolve(outfile, '..', name)).replaceAll(path.sep, '/');
     compareImports(name, replaced, metafile.outputs[output].imports);
-    const isSlow = Object.keys(metafile.outputs[output].inputs).some((file) => slowCode.test(file));
+    const isSlow = Object.keys(metafile.outputs[output].inputs).some(isSlowCode);
     return isSlow ? source + uncachedMark : source;
   });
   const lines = `${banner.js}
