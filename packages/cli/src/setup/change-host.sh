@@ -256,7 +256,8 @@ run_step() {
     restore) restore_cluster "$@" ;;
     restore-data) musterctl data restore --yes --no-wait-for-start "$@" ;;
     end-restore) end_restore ;;
-    musterctl) musterctl "$@" ;;
+    # `start` would take a file in the home directory for the unit of that name.
+    musterctl) cd / && musterctl "$@" ;;
     *)
       echo "unknown step: $step" >&2
       return 2

@@ -14,7 +14,7 @@ import type { ClusterFacts } from './plan.ts';
 import { probeHost } from './probe.ts';
 import { remainingRestoreWork, restorePlanLines, restoreWarnings } from './restore-plan.ts';
 import type { LatestSnapshots } from './restore-plan.ts';
-import { restoreUnits, startCrashedUnits } from './restore-units.ts';
+import { restoreUnits } from './restore-units.ts';
 import { saveDestinations, saveLogin } from './save-login.ts';
 import {
   assertMembersPresent,
@@ -233,7 +233,6 @@ async function resumeCluster(
     await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
       noteFailure,
     );
-  await startCrashedUnits(setup).catch((error: unknown) => warn(context, [messageOf(error)]));
   failures.push(...(await prepareForOsUpdates(setup)));
   if (failures.length > 0)
     refuse(

@@ -27,8 +27,14 @@ export async function restoreUnits(
         );
     });
   }
+  // A restored unit may wait for one that has crashed, and that may crash until another one is up.
+  const startCrashed = () =>
+    startCrashedUnits(setup).catch((error: unknown) => warn(setup.context, [messageOf(error)]));
+  await startCrashed();
   if (failures.length > 0) return failures;
-  return awaitStarts(setup, restoredAt).catch((error: unknown) => [messageOf(error)]);
+  const failed = await awaitStarts(setup, restoredAt).catch((error: unknown) => [messageOf(error)]);
+  await startCrashed();
+  return failed;
 }
 
 /** A unit that fails may need one that was still starting, so it gets a second try at the end. */
@@ -55,7 +61,7 @@ async function awaitStarts(
 }
 
 /** A unit may be broken for another reason, so the restore neither waits for it nor fails with it. */
-export async function startCrashedUnits({ context, first: { host }, step }: Setup): Promise<void> {
+async function startCrashedUnits({ context, first: { host }, step }: Setup): Promise<void> {
   const units = await askServer<UnitBody[]>(host, 'list-unit-files');
   const states = await askServer<UnitStateBody[]>(host, 'list-units');
   for (const unit of crashLoopingUnits(units, states))
