@@ -16,7 +16,7 @@ const slowCode = [
   /cli\/src\/commands\/(?:access|machines|projects|servers)\/(?!list-)/,
   /cli\/src\/projects\/(?:apply|plan|wait)-/,
   /cli\/src\/files\/(?:read-bundle|upload-bundles)/,
-  /project-files\/src\/(?:compose|directory)\//,
+  /project-files\/src\/(?:compose|directory)\/(?!file-names)/,
   /core\/src\/confinement\/(?:allow-list|confine-unit)/,
   /\/(?:tar|ignore)\//,
 ];
