@@ -131,11 +131,12 @@ export class LeaderHost implements DataOperationHost {
     const { operation } = this.#task;
     if (isStoreError(error)) operation.end(error);
     operation.ended.throwIfAborted();
-    const { phase, attempts, to, waitsFor } = this.state();
+    const { phase, attempts, waitsFor } = this.state();
+    const outage = this.#describeOutage();
     const isTemporary =
       error instanceof ContactLostError ||
       (error instanceof LockRefusedError && this.#isResumed) ||
-      this.#isAbsent(to);
+      outage !== null;
     if (!isTemporary || (this.canceled.aborted && phase !== 'reverting')) return false;
     const now = this.clock.monotonic();
     const stage = `${phase} ${attempts}`;
@@ -147,7 +148,7 @@ export class LeaderHost implements DataOperationHost {
       error instanceof StepKilledError
         ? 'a step was interrupted, and is tried again'
         : messageOf(error);
-    const obstacle = this.#isAbsent(to) ? `${this.hostnameOf(to)} is absent` : why;
+    const obstacle = outage ?? why;
     if (waitsFor !== obstacle) await operation.save({ waitsFor: obstacle, bytes: undefined });
     await this.clock.sleep(retryPauseMs, operation.ended);
     return true;
@@ -158,6 +159,15 @@ export class LeaderHost implements DataOperationHost {
     await destroyHelper(this.#task, leaderHelperName(this.state()));
     const endedAt = this.clock.now();
     await this.#task.operation.save({ ...changes, endedAt, bytes: undefined, waitsFor: undefined });
+  }
+
+  /** A restarted musterd runs steps before it has registered, but until then every plan is refused. */
+  #describeOutage(): string | null {
+    const { to, from = to } = this.state();
+    if (this.#isAbsent(to)) return `${this.hostnameOf(to)} is absent`;
+    const { machines } = this.#task.view.snapshot();
+    const away = [to, from].find((id) => machines.get(id)?.awaySince != null);
+    return away === undefined ? null : `musterd was stopped on ${this.hostnameOf(away)}`;
   }
 
   /** An operation waits for an absent machine only if the units cannot run without that machine. */

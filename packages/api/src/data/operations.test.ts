@@ -4,6 +4,8 @@ import { recordVersion } from '@muster/core';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 import { ClaimedOperation } from './claimed-operation.ts';
+import type { DataOperationContext } from './leader-cluster.ts';
+import { LeaderHost } from './leader-host.ts';
 
 const [other, third] = ['b'.repeat(32), 'c'.repeat(32)];
 const db = 'db.service';
@@ -108,6 +110,32 @@ test('a repeated move continues one that has failed halfway', async () => {
     launched: [db],
     result: null,
   });
+});
+
+test.each([
+  ['restore', 'switching', other, 15 * 60_000],
+  ['move', 'stopped', other, 90_000],
+  ['move', 'copying', here, 90_000],
+] as const)('a %s that is %s waits for a restart of musterd', async (kind, phase, id, limitMs) => {
+  await move();
+  const operation = await claim();
+  await operation.save({ kind, phase });
+  let now = 0;
+  const clock = { monotonic: () => now, sleep: async () => {} };
+  const context = { clock } as unknown as DataOperationContext;
+  const view = await api.cluster.units.cluster();
+  const host = new LeaderHost({ context, view, operation }, true);
+  const refusal = new Error('db.service would have no machine');
+  expect(await host.shouldRetry(refusal)).toBe(false);
+
+  api.cluster.addMachine(id, null, { hostname: 'vm1', bootId: 'boot', awaySince: 1 });
+  await view.atLeast(api.cluster.store.revision, 5000);
+  expect(await host.shouldRetry(refusal)).toBe(true);
+  expect(operation.record.waitsFor).toBe('musterd was stopped on vm1');
+  now = limitMs - 1;
+  expect(await host.shouldRetry(refusal)).toBe(true);
+  now = limitMs;
+  expect(await host.shouldRetry(refusal)).toBe(false);
 });
 
 test('a restore that has stopped its units cannot be canceled', async () => {
