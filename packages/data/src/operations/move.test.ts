@@ -33,3 +33,26 @@ test('a resumed move lets its earlier stop end before it plans, since the plan r
   );
   expect(calls).toEqual(['await db.service', 'plan']);
 });
+
+test('a move that was being undone starts its units at once, also while errors are retried', async () => {
+  const units = ['db.service'];
+  const begun = initialState({ kind: 'move', unit: 'db.service', from: 'a', to: 'b', units }, 0);
+  const state = { ...begun, phase: 'reverting', launched: units, error: 'the disk is full' };
+  const shouldRetry = jest.fn().mockResolvedValueOnce(true).mockResolvedValue(false);
+  const writeUnits = jest.fn();
+  const host = {
+    state: () => state,
+    save: async () => {},
+    say: async () => {},
+    hostnameOf: String,
+    shouldRetry,
+    cluster: {
+      pins: async () => [{ unit: 'db.service', machine: 'a' }],
+      unit: async () => ({ desiredState: 'loaded' }),
+      writeUnits,
+    },
+  };
+  await expect(new DataMove(host as unknown as DataOperationHost).run()).rejects.toThrow('is full');
+  expect(writeUnits).toHaveBeenCalledWith([{ name: 'db.service', desiredState: 'launched' }]);
+  expect(shouldRetry).not.toHaveBeenCalled();
+});

@@ -44,8 +44,8 @@ export abstract class DataProcedure<Step extends string> {
    */
   async run(prepare?: () => Promise<void>): Promise<void> {
     try {
+      if (this.state.phase === 'reverting') throw new CommandFailedError(this.state.error);
       await this.#retrying(async () => {
-        if (this.state.phase === 'reverting') throw new CommandFailedError(this.state.error);
         this.host.canceled.throwIfAborted();
         await prepare?.();
         await this.advance();
