@@ -47,7 +47,8 @@ async function begin(context: CommandContext, request: DataRequest): Promise<Dat
     context.terminal.printError(
       `This cluster cannot carry out the ${kind} by itself, so keep musterctl running.`,
     );
-    return runInClient(context, request);
+    const own = await runInClient(context, request);
+    return own && { ...own, ranInClient: true };
   }
   const { operation, revision } = stored;
   const outcome = operation && (await followOperation(context, request, { operation, revision }));
@@ -64,7 +65,7 @@ async function begin(context: CommandContext, request: DataRequest): Promise<Dat
 export async function awaitOutcome(
   context: CommandContext,
   request: DataRequest,
-  { state, launched, revision, error }: DataOutcome,
+  { state, launched, revision, error, ranInClient }: DataOutcome,
 ): Promise<DataOutcome['state']> {
   const { nameOf, to, timeout } = request;
   const say = (line: string): void => context.terminal.printError(escapeControls(line));
@@ -75,7 +76,8 @@ export async function awaitOutcome(
       .catch((second: unknown) => say(`warning: ${messageOf(second)}`));
     throw error;
   }
-  if (request.waitForStart === false) return state;
+  // `setup --restore` checks the start later, but only of restores that the leader has recorded.
+  if (request.waitForStart === false && !ranInClient) return state;
   try {
     await clientCluster(context, timeout).awaitUnits(launched, 'launched', revision);
     return state;

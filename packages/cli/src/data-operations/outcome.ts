@@ -21,6 +21,7 @@ export interface DataOutcome {
   readonly launched: readonly string[];
   readonly revision: number;
   readonly error?: Error | undefined;
+  readonly ranInClient?: true;
 }
 
 export function progressText({ kind, to, nameOf }: DataRequest, bytes: number): string {

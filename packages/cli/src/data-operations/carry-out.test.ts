@@ -1,0 +1,20 @@
+import type { CommandContext } from '../connection/context.ts';
+import { awaitOutcome } from './carry-out.ts';
+
+const unit = 'db.service';
+const request = { kind: 'restore', unit, to: 'a', nameOf: String, waitForStart: false } as const;
+const outcome = { state: { phase: 'over', units: [unit] }, launched: [unit], revision: 1 } as const;
+const context = {
+  connect: () => {
+    throw new Error('the cluster was asked');
+  },
+} as unknown as CommandContext;
+
+test('--no-wait-for-start returns without asking how the units start', async () => {
+  expect(await awaitOutcome(context, request, outcome)).toBe(outcome.state);
+});
+
+test('it still waits for a restore that ran in musterctl', async () => {
+  const waiting = awaitOutcome(context, request, { ...outcome, ranInClient: true });
+  await expect(waiting).rejects.toThrow('the cluster was asked');
+});
