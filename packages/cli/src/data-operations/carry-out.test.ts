@@ -3,7 +3,8 @@ import { awaitOutcome } from './carry-out.ts';
 
 const unit = 'db.service';
 const request = { kind: 'restore', unit, to: 'a', nameOf: String, waitForStart: false } as const;
-const outcome = { state: { phase: 'over', units: [unit] }, launched: [unit], revision: 1 } as const;
+const state = { phase: 'over', units: [unit], oldData: [] } as const;
+const outcome = { state, launched: [unit], revision: 1 };
 const context = {
   connect: () => {
     throw new Error('the cluster was asked');
@@ -11,7 +12,7 @@ const context = {
 } as unknown as CommandContext;
 
 test('--no-wait-for-start returns without asking how the units start', async () => {
-  expect(await awaitOutcome(context, request, outcome)).toBe(outcome.state);
+  expect(await awaitOutcome(context, request, outcome)).toBe(state);
 });
 
 test('it still waits for a restore that ran in musterctl', async () => {
