@@ -5,13 +5,17 @@ import path from 'node:path';
 
 const packages = path.resolve(import.meta.dirname, '../../packages');
 
-for (const name of readdirSync(packages)) {
-  const src = path.join(packages, name, 'src');
+const directories = [packages, path.join(packages, 'dev')].flatMap((parent) =>
+  readdirSync(parent).map((name) => path.join(parent, name)),
+);
+
+for (const directory of directories) {
+  const src = path.join(directory, 'src');
   if (!existsSync(src)) continue;
   const scripts = readdirSync(src, { recursive: true }).filter((file) => /\.(sh|pl)$/.test(file));
   for (const script of scripts) {
     const text = readFileSync(path.join(src, script), 'utf8');
-    const target = path.join(packages, name, 'dist', `${script}.js`);
+    const target = path.join(directory, 'dist', `${script}.js`);
     mkdirSync(path.dirname(target), { recursive: true });
     writeFileSync(target, `module.exports = ${JSON.stringify(text)};\n`);
   }

@@ -7,18 +7,25 @@ const { compile, getCacheKey } = require('./transform.cjs');
 const packages = path.resolve(__dirname, '../../packages');
 const parameters = ['exports', 'require', 'module', '__filename', '__dirname'];
 
+function directoryOf(packageName) {
+  const dev = path.join(packages, 'dev', packageName);
+  return fs.existsSync(dev) ? dev : path.join(packages, packageName);
+}
+
 /** Returns the TypeScript file that an import names, or null if it names a library. */
 function sourceFileOf(specifier, importer) {
   if (specifier.endsWith('.ts')) return path.resolve(path.dirname(importer), specifier);
   const [, name, subpath = ''] = /^@muster\/([^/]+)(\/.+)?$/.exec(specifier) ?? [];
   if (name === undefined) return null;
-  const { exports } = require(path.join(packages, name, 'package.json'));
+
+  const directory = directoryOf(name);
+  const { exports } = require(path.join(directory, 'package.json'));
   const prefix = Object.keys(exports).find((key) => key.endsWith('/*'));
   const source =
     exports[`.${subpath}`]?.source ??
     exports[prefix]?.source.replace('*', `.${subpath}`.slice(prefix.length - 1));
   if (source === undefined) throw new Error(`${importer}: there is no module ${specifier}`);
-  return path.join(packages, name, source);
+  return path.join(directory, source);
 }
 
 /** Returns the path of the file's JavaScript. It has the source map, which stack traces use. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { filesWith, packages, productSources, sources } from './sources.ts';
+import { allPackages, filesWith, packages, productSources } from './sources.ts';
 
 const musterd = productSources.filter(({ packageName }) => !['cli', 'web'].includes(packageName));
 
@@ -19,12 +19,14 @@ test('musterd starts programs with runProgram and startProgram', () => {
   ]);
 });
 
-test.each([...new Set(sources.map(({ packageName }) => packageName))])(
-  'the package %s states its job, in the same words as the architecture page',
-  (name) => {
-    const read = (path: string): string => readFileSync(join(packages, path), 'utf8');
-    const { description } = JSON.parse(read(`${name}/package.json`)) as { description: string };
-    const rows = read('../docs/internals/architecture.md').replaceAll('`', '').replace(/ +/g, ' ');
+test.each(allPackages)(
+  'the package $name states its job, in the same words as the architecture page',
+  ({ name, directory }) => {
+    const read = (...path: string[]): string => readFileSync(join(...path), 'utf8');
+    const { description } = JSON.parse(read(directory, 'package.json')) as { description: string };
+    const rows = read(packages, '../docs/internals/architecture.md')
+      .replaceAll('`', '')
+      .replace(/ +/g, ' ');
     expect(rows).toContain(`| ${name} | ${description} |`);
   },
 );

@@ -18,7 +18,7 @@ try_isolation() {
   local -a foreign=({tcp,udp}/{127.0.0.1,::1,"$(address_of 1)"}/8000) own=({tcp,udp}/{127.0.0.1,::1}/8100)
   on 1 -n "systemctl stop echo 2>/dev/null; rm -rf $WATCHED"
   on 1 "cat >$PROBE; chmod +x $PROBE; systemd-run -q --collect -u echo $PROBE serve 8000 8001 8100" \
-    <"$REPO/packages/e2e/src/confinement/isolation-probe.sh"
+    <"$REPO/packages/dev/e2e/src/confinement/isolation-probe.sh"
   say "isolation: $(on 1 -n 'uname -r; nft --version' | xargs)"
   rm -rf "$DIR"/package/{shut,free}
   ctl limits set free "${quota[@]}" --ports 8000-8009 >/dev/null
@@ -58,7 +58,7 @@ try_isolation_in_tunnel() {
   local worker
   worker=$(address_of 2)
   on 2 "cat >$PROBE; chmod +x $PROBE; systemd-run -q --collect -u echo $PROBE serve 8000 8100" \
-    <"$REPO/packages/e2e/src/confinement/isolation-probe.sh"
+    <"$REPO/packages/dev/e2e/src/confinement/isolation-probe.sh"
   ctl cluster set encryption=on
   is_same 'the interface of the kernel' "$(on 1 -n ip -brief link show type wireguard | cut -d ' ' -f 1)" muster0
   is_same 'a run through the tunnel to an own port' "$(verdicts shut-idle "tcp/$worker/8100")" open

@@ -2,9 +2,9 @@
 // lab: 100 s
 // needs: chromium root:podman
 import type { Browser, Page } from 'playwright-core';
-import { Cluster } from '../../lab/src/cluster.ts';
-import { putFiles } from '../../lab/src/fixtures/podman-cluster.ts';
-import { Lab, longLease, testLabName, waitFor } from '../../lab/src/lab.ts';
+import { Cluster } from '../../dev/lab/src/cluster.ts';
+import { putFiles } from '../../dev/lab/src/fixtures/podman-cluster.ts';
+import { Lab, longLease, testLabName, waitFor } from '../../dev/lab/src/lab.ts';
 import { go, launchBrowser, openTab, sees } from './testing/browser.ts';
 import { startWeb } from './testing/web-process.ts';
 import type { WebProcess } from './testing/web-process.ts';

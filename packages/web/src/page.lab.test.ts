@@ -1,9 +1,9 @@
 // lab: 50 s
 // needs: chromium git
 import type { Browser, Page } from 'playwright-core';
-import { Cluster } from '../../lab/src/cluster.ts';
-import { UnitRepository } from '../../lab/src/fixtures/unit-repository.ts';
-import { Lab, testLabName } from '../../lab/src/lab.ts';
+import { Cluster } from '../../dev/lab/src/cluster.ts';
+import { UnitRepository } from '../../dev/lab/src/fixtures/unit-repository.ts';
+import { Lab, testLabName } from '../../dev/lab/src/lab.ts';
 import { go, launchBrowser, openTab, sees } from './testing/browser.ts';
 import { billingUnit, notesProject } from './testing/lab-units.ts';
 import { startWeb } from './testing/web-process.ts';

@@ -1,7 +1,7 @@
 import { cpus, loadavg } from 'node:os';
 import type { Browser, Page } from 'playwright-core';
-import { percentile, renderTable } from '../../../bench/src/row.ts';
-import type { Row } from '../../../bench/src/row.ts';
+import { percentile, renderTable } from '../../../dev/bench/src/row.ts';
+import type { Row } from '../../../dev/bench/src/row.ts';
 import { go, launchBrowser, openTab, takeListBytes } from './browser.ts';
 import { idOf, MadeUpCluster } from '../../../api/src/testing/made-up-cluster.ts';
 import { pageBytes } from './page-size.ts';

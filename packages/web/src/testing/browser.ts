@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { chromium } from 'playwright-core';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
-import { waitFor } from '../../../lab/src/lab.ts';
+import { waitFor } from '../../../dev/lab/src/lab.ts';
 
 const patienceMs = 25_000;
 

@@ -1,5 +1,5 @@
-import { Cluster } from '../../../lab/src/cluster.ts';
-import { Lab } from '../../../lab/src/lab.ts';
+import { Cluster } from '../../../dev/lab/src/cluster.ts';
+import { Lab } from '../../../dev/lab/src/lab.ts';
 import { launchBrowser, openTab, sees, until } from './browser.ts';
 import { startWeb } from './web-process.ts';
 

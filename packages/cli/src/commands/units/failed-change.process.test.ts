@@ -1,7 +1,7 @@
 import { m1, m2, simple, useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
 
-// This cluster has no leader. e2e/src/projects/failed-verbs.sim.test.ts has what the leader does.
+// This cluster has no leader. packages/dev/e2e/src/projects/failed-verbs.sim.test.ts has what the leader does.
 
 const cli = useCliCluster();
 const run = (line: string): Promise<Ended> => cli().musterctl(...line.split(' '));

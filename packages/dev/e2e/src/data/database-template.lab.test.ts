@@ -1,0 +1,95 @@
+// suite: nightly
+// lab: 180 s
+// needs: root:ha
+// oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
+import { resolve } from 'node:path';
+import { Cluster } from '@muster/lab/cluster';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, longLease, testLabName, untilText } from '@muster/lab/lab';
+import { sequenceIn } from '@muster/lab/testing/sequence';
+
+jest.setTimeout(600_000);
+
+const proxy = resolve(__dirname, '../../../../../units/proxy');
+const lab = new Lab(testLabName('dbt'));
+const test = sequenceIn(lab);
+
+/** The page shows the migrations that had run when its server started. */
+const files = {
+  '/root/backup.env': 'RESTIC_REPOSITORY=/mnt/shared\nRESTIC_PASSWORD=sesame\n',
+  '/root/shop/package.json': '{ "scripts": { "start": "node web.js" } }',
+  '/root/shop/schema.sql': 'CREATE TABLE runs (n int); INSERT INTO runs VALUES (1);',
+  '/root/shop/web.js': `const query = [process.env.DATABASE_URL, '-Atc', 'TABLE runs'];
+const runs = require('child_process').execFileSync('psql', query);
+require('http').createServer((_, res) => res.end(runs)).listen(process.env.PORT);`,
+};
+
+const sh = (commands: string): Promise<string> => lab.sh(1, `set -e; cd /root/shop; ${commands}`);
+const page = (host = 'shop.test') => sh(`curl -fsSk --connect-to ::127.0.0.1: https://${host}/`);
+const script = (args: string) => sh(`musterctl run shop-db -- /srv/shop-postgres ${args}`);
+const urlOf = async (unit: string) =>
+  new URL(await sh(`musterctl run ${unit} -- printenv DATABASE_URL`));
+let url: URL;
+
+beforeAll(async () => {
+  await Cluster.up(1, { ...longLease, system: 'ha', storage: true, binds: [proxy] }, lab);
+  await putFiles(lab, 1, files);
+  await sh(`musterctl apply --yes --project proxy ${proxy}
+    musterctl credential set shop-backup.env ../backup.env`);
+});
+afterAll(() => lab.down());
+
+test('the first apply migrates a new database, and shows its password nowhere', async () => {
+  const migrate = 'psql "$DATABASE_URL" -v ON_ERROR_STOP=1 -f schema.sql';
+  await sh(`musterctl new node --host shop.test --with postgres --migrate '${migrate}'`);
+  const output = await sh('musterctl apply --yes --full units 2>&1');
+  expect(await page()).toBe('1');
+  expect(await sh('systemctl is-active shop-web@1 shop-web@2')).toBe('active\nactive');
+  url = await urlOf('shop-web');
+  expect(output + (await sh('musterctl cat shop-db; journalctl'))).not.toContain(url.password);
+});
+
+test('an environment gets its own database, also without backup storage', async () => {
+  await sh('musterctl apply --yes --env staging units');
+  expect(await page('staging.shop.test')).toBe('1');
+  const staging = await urlOf('staging-shop-web');
+  for (const part of ['hostname', 'port', 'password'] as const)
+    expect(staging[part]).not.toBe(url[part]);
+  await sh('musterctl destroy --yes --project staging-shop');
+});
+
+test('a deploy migrates first, and neither it nor its undo restarts the database', async () => {
+  const invocation = () => sh('systemctl show -P InvocationID shop-db');
+  const before = await invocation();
+  await sh(`echo 'INSERT INTO runs VALUES (2);' >schema.sql; musterctl apply --yes units`);
+  expect(await page()).toBe('1\n2');
+  await sh('musterctl rollout undo --yes shop');
+  expect(await page()).toBe('1\n2');
+  expect(await invocation()).toBe(before);
+});
+
+test('a destroyed project returns to its data and its URL', async () => {
+  await sh('musterctl destroy --yes --project shop; musterctl apply --yes units');
+  expect(await page()).toBe('1\n2');
+  expect((await urlOf('shop-web')).href).toBe(url.href);
+});
+
+test('a restore brings the data back, and keeps a newer password', async () => {
+  await script(`admin -c 'CREATE EXTENSION pg_stat_statements'`);
+  const [, id] = /as the snapshot (\w+)/.exec(await sh('musterctl data backup shop-db')) ?? [];
+  await sh(
+    `echo DATABASE_URL=postgres://app:it%27s@${url.host}/app | musterctl credential set shop-db-url`,
+  );
+  await script(`psql -c 'DROP TABLE runs'`);
+  await sh(`musterctl data restore --yes --snapshot ${id} shop-db`);
+  await untilText(() => script(`psql -Atc 'TABLE runs'`), '1\n2');
+  await expect(sh(`psql ${url.href} -c ''`)).rejects.toThrow('password authentication failed');
+});
+
+test('neither data of another version nor a broken dump lead to an empty database', async () => {
+  await sh('musterctl stop shop-db; echo 12 >/var/lib/shop-db/data/PG_VERSION');
+  await expect(script('start')).rejects.toThrow('the data need PostgreSQL 12');
+  await sh('cd /var/lib/shop-db; rm -r data; echo "broken;" >>dump.sql');
+  await expect(script('restore')).rejects.toThrow('syntax error');
+  await expect(script('start')).rejects.toThrow('is missing, although it has been dumped');
+});

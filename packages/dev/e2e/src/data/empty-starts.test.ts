@@ -1,0 +1,166 @@
+import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import type { StorageAnswer } from '@muster/agent';
+import type { Assignment, AwaitedData } from '@muster/core';
+import { VirtualClock } from '@muster/core/testing';
+import { StartMarkers } from '@muster/data/machine';
+import { noOpTask } from '../../../../agent/src/decide/unit-task.ts';
+import { EmptyStartGuard } from '../../../../agent/src/prepare/empty-start-guard.ts';
+import { silentLog } from '../../../../registry/src/fake-registry.ts';
+import { PlannedCluster } from '../../../../scheduler/src/testing/planned-cluster.ts';
+
+const unit = 'db.service';
+
+/** A guard with real markers and directories, and with a storage and a cluster that the test plays. */
+class GuardedMachine {
+  readonly root = mkdtempSync(`${tmpdir()}/empty-starts-`);
+  readonly clock = new VirtualClock();
+  readonly markers = new StartMarkers(`${this.root}/markers`);
+  readonly stop = new AbortController();
+  answer: StorageAnswer = 'snapshots';
+  isBackupKnown = false;
+  /** How often the cluster or the storage was asked. */
+  questions = 0;
+  state: AwaitedData | 'started' | undefined;
+  #revision = 0;
+  readonly #guard = new EmptyStartGuard({
+    markers: this.markers,
+    clock: this.clock,
+    log: silentLog(),
+    storage: {
+      hasSecret: () => this.answer !== 'unset',
+      ask: async () => {
+        this.questions += 1;
+        return this.answer;
+      },
+    },
+    openView: async () => {
+      this.questions += 1;
+      const [timers, credentials] = [new Map(), new Map()];
+      if (this.isBackupKnown) timers.set('db-backup.timer', { lastSuccess: 1 });
+      if (this.answer !== 'unset') credentials.set('shop-backup.env', {});
+      const snapshot = { ...new PlannedCluster().snapshot(), revision: 99, timers, credentials };
+      return { snapshot: () => snapshot };
+    },
+  });
+  readonly running = this.#guard.run(this.stop.signal);
+
+  write(name: string): void {
+    mkdirSync(`${this.root}/${name}`, { recursive: true });
+    writeFileSync(`${this.root}/${name}/rows`, '');
+  }
+
+  /** Assigns the unit anew, and asks for its start. */
+  async start(names = ['a', 'b']): Promise<this['state']> {
+    const backup = { unit, project: 'shop', paths: names.map((name) => `${this.root}/${name}`) };
+    const assignment: Assignment = {
+      unit,
+      machine: 'm1',
+      hash: '',
+      desiredState: 'launched',
+      restarts: 0,
+      incarnation: 1,
+      role: 'holder',
+      reason: '',
+      backup,
+      modRevision: ++this.#revision,
+    };
+    this.#guard.setUnits([{ unit, assignment, checkpoint: null, fileHash: null, loaded: null }]);
+    const step = this.#guard.need({ ...noOpTask(unit, assignment, ''), job: 'start' });
+    const prepared = step?.({
+      hash: '',
+      text: '',
+      signal: this.stop.signal,
+      storedImage: null,
+      generated: null,
+      providedRevision: 0,
+      progress: ({ awaitsData }) => (this.state = awaitsData),
+    });
+    Promise.resolve(prepared).then(
+      () => (this.state = 'started'),
+      () => (this.state = undefined),
+    );
+    await this.clock.advance(2000);
+    return this.state;
+  }
+}
+
+const waiting = { unit, needsRestore: true };
+let machine: GuardedMachine;
+
+beforeEach(() => {
+  machine = new GuardedMachine();
+});
+afterEach(async () => {
+  machine.stop.abort();
+  await machine.running;
+  rmSync(machine.root, { recursive: true });
+});
+
+test.each([
+  ['empty', 'started', undefined],
+  ['unset', 'started', undefined],
+  ['silent', 'started', [{ unit }]],
+  ['snapshots', waiting, undefined],
+] as const)('a first start with the answer %s', async (answer, state, unchecked) => {
+  machine.answer = answer;
+  expect(await machine.start()).toEqual(state);
+  expect(machine.markers.listUnchecked()).toEqual(unchecked);
+});
+
+test('a known backup makes it wait whatever the storage says', async () => {
+  machine.isBackupKnown = true;
+  machine.answer = 'empty';
+  expect(await machine.start()).toEqual(waiting);
+});
+
+test('an outage of the storage does not end a wait, but another storage does', async () => {
+  await machine.start();
+  machine.answer = 'silent';
+  expect(await machine.start()).toEqual(waiting);
+  machine.answer = 'empty';
+  expect(await machine.start()).toBe('started');
+});
+
+test('existing data, an added directory and one that the unit has emptied need no question', async () => {
+  machine.write('a');
+  expect(await machine.start(['a'])).toBe('started');
+  expect(await machine.start(['a', 'b'])).toBe('started');
+  rmSync(`${machine.root}/a/rows`);
+  expect(await machine.start()).toBe('started');
+  expect(machine.questions).toBe(0);
+});
+
+test('it waits if one of two directories is gone, until that one is back', async () => {
+  machine.write('a');
+  machine.write('b');
+  await machine.start();
+  renameSync(`${machine.root}/b`, `${machine.root}/away`);
+  expect(await machine.start()).toEqual(waiting);
+  renameSync(`${machine.root}/away`, `${machine.root}/b`);
+  await machine.clock.advance(1000);
+  expect(machine.state).toBe('started');
+  expect(machine.markers.isWaiting(unit)).toBe(false);
+});
+
+test('data that are copied by hand count only with the next request', async () => {
+  await machine.start();
+  machine.write('a');
+  await machine.clock.advance(30_000);
+  expect(machine.state).toEqual(waiting);
+  expect(await machine.start()).toBe('started');
+});
+
+test.each([
+  ['unset', 'snapshots', [{ unit, hasSnapshots: true }]],
+  ['silent', 'empty', undefined],
+] as const)(
+  'after a start with %s, the later answer %s counts',
+  async (first, later, unchecked) => {
+    machine.answer = first;
+    await machine.start();
+    machine.answer = later;
+    await machine.clock.advance(60_000);
+    expect(machine.markers.listUnchecked()).toEqual(unchecked);
+  },
+);

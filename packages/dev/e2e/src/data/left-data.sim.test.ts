@@ -1,0 +1,94 @@
+import { createExplainer } from '@muster/scheduler';
+import { planMetadata } from '../../../../api/src/machines/plan-metadata.ts';
+import { renderLeftData } from '../../../../api/src/render/left-data.ts';
+import { ProjectCluster, service } from '../projects/project-cluster.ts';
+
+jest.setTimeout(120_000);
+
+let cluster: ProjectCluster;
+const db = (fleet: string, directory = 'db') =>
+  service('db', 'v1', `${fleet}\n[Service]\nStateDirectory=${directory}`);
+const planText = async (request: Parameters<ProjectCluster['plan']>[0]) =>
+  JSON.stringify(await cluster.plan(request));
+const leftData = async () => renderLeftData(await cluster.snapshot(), cluster.clock.now()).entries;
+
+beforeEach(async () => {
+  cluster = new ProjectCluster(2);
+  await cluster.start();
+});
+afterEach(() => cluster.stop());
+
+test('an apply that moves a unit warns, and its old data are listed afterwards', async () => {
+  await cluster.apply({ units: [db('MachineID=m1')] });
+  expect(await planText({ units: [db('MachineID=m2\nSticky=no')] })).not.toContain(
+    'without its data',
+  );
+  const units = [db('MachineID=m2')];
+  expect(await planText({ units })).toMatch(/starts on \S+ without its data, .* in \/var\/lib\/db/);
+  expect(await leftData()).toEqual([]);
+  await cluster.apply({ units });
+  await cluster.clock.advance(10_000);
+  expect(await leftData()).toMatchObject([
+    { unit: 'db.service', machine: 'm1', paths: ['/var/lib/db'] },
+  ]);
+});
+
+test('a unit that gets its directory with a move has left no data', async () => {
+  await cluster.apply({ units: [service('db', 'v1', 'MachineID=m1')] });
+  await cluster.apply({ units: [db('MachineID=m2')] });
+  await cluster.clock.advance(10_000);
+  expect(await leftData()).toEqual([]);
+});
+
+test('a plan warns of a dropped directory, a destroyed unit and one that follows another', async () => {
+  await cluster.apply({ units: [db('')] });
+  expect(await planText({ units: [db('', 'new')] })).toContain(
+    'no longer uses its data in /var/lib/db',
+  );
+  expect(await planText({ units: [db('', 'db new')] })).not.toContain('no longer uses');
+  expect(await planText({ destroy: true })).toMatch(/its data stay on \S+ in \/var\/lib\/db/);
+  await cluster.byHand(service('anchor', 'v1', 'MachineID=m1'));
+  await cluster.apply({ units: [db('MachineOf=anchor.service')] });
+  const anchor = service('anchor', 'v1', 'MachineID=m2');
+  expect((await cluster.plan({ units: [anchor], adopt: true }, 'other')).others).toMatchObject([
+    { reason: expect.stringContaining('without its data') },
+  ]);
+});
+
+test.each([
+  ['Sticky=yes', ['it stops, because it has to stay with its data']],
+  ['', ['without its data']],
+  ['Sticky=no', []],
+])('a change of metadata under a unit with "%s"', async (fleet, texts) => {
+  for (const machine of ['m1', 'm2']) {
+    const settings = { machine, metadata: { disk: 'ssd' }, origin: { by: 'test' } };
+    await cluster.machine(1).registry.units.writeSettings(settings, 0);
+  }
+  await cluster.apply({ units: [db(`${fleet}\nMachineMetadata=disk=ssd`)] });
+  const snapshot = await cluster.snapshot();
+  const warningsOf = (key: string) =>
+    planMetadata(snapshot, createExplainer(), 'm1', new Map([[key, 'other']])).warnings;
+  expect(warningsOf('zone')).toEqual([]);
+  expect(warningsOf('disk').map(({ message }) => message)).toEqual(
+    texts.map((text) => expect.stringContaining(text)),
+  );
+});
+
+test('unchanged followers join and leave a backup group without a restart', async () => {
+  const web = service('web', 'v1', 'MachineOf=db.service');
+  const groupOfWeb = async () =>
+    (await cluster.snapshot()).assignments.get(web.name)?.get('m1')?.backup;
+  const jobsOfWeb = () =>
+    JSON.stringify(cluster.machine(1).systemd.asked).split(web.name).length - 1;
+  await cluster.setCredential('shop-backup.env', 'RESTIC_PASSWORD=a');
+  await cluster.apply({ units: [db('Sticky=yes'), web] });
+  await cluster.apply({ units: [db('Sticky=yes\nBackup=daily'), web] });
+  expect(await groupOfWeb()).toEqual({
+    unit: 'db.service',
+    project: 'shop',
+    paths: ['/var/lib/db'],
+  });
+  await cluster.apply({ units: [db('Sticky=yes'), web] });
+  expect(await groupOfWeb()).toBeUndefined();
+  expect(jobsOfWeb()).toBe(1);
+});

@@ -1,0 +1,125 @@
+// suite: nightly
+import { spawnSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+
+// scripts/test runs in a small checkout of its own, which is no git clone.
+
+jest.setTimeout(180_000);
+
+const repository = resolve(__dirname, '../../../../..');
+const passing = "test('passes', () => expect(1).toBe(1));\n";
+let checkout: string;
+
+beforeEach(() => {
+  checkout = fs.mkdtempSync(join(tmpdir(), 'muster-test-command-'));
+  for (const name of ['package.json', 'scripts'])
+    fs.cpSync(join(repository, name), join(checkout, name), { recursive: true });
+  fs.symlinkSync(join(repository, 'node_modules'), join(checkout, 'node_modules'));
+  fs.writeFileSync(join(checkout, 'scripts/setup'), '#!/bin/sh\n');
+  fs.mkdirSync(join(checkout, 'packages/a/src'), { recursive: true });
+});
+afterEach(() => fs.rmSync(checkout, { recursive: true }));
+
+function write(files: Record<string, string>): void {
+  for (const [name, text] of Object.entries(files))
+    fs.writeFileSync(join(checkout, 'packages/a/src', name), text);
+}
+
+function runTests(args: readonly string[], CI = '') {
+  const env = { PATH: process.env['PATH'], HOME: checkout, TMPDIR: checkout, CI };
+  const ran = spawnSync('scripts/test', args, { cwd: checkout, env, encoding: 'utf8' });
+  const total = ran.stdout.trim().split('\n').at(-1);
+  return { status: ran.status, total, output: ran.stdout + ran.stderr };
+}
+
+test('each test belongs to a tier, and a path selects from all tiers', () => {
+  // In two parts, so that scripts/test does not take this file for one with such a test.
+  const variation = passing.replace('passes', ['passes [night', 'ly]'].join(''));
+  write({
+    'a.test.ts': passing,
+    'b.int.test.ts': passing.repeat(2),
+    'c.test.ts': `// suite: lab\n${passing.repeat(4)}${variation.repeat(8)}`,
+    'd.int.test.ts': `// suite: nightly\n${passing.repeat(16)}`,
+  });
+  expect(runTests([], 'true')).toMatchObject({ status: 0, total: '1 passed, 0 failed' });
+  expect(runTests(['--lab'], 'true')).toMatchObject({ status: 0, total: '6 passed, 0 failed' });
+  expect(runTests(['--nightly'], 'true')).toMatchObject({
+    status: 0,
+    total: '28 passed, 0 failed',
+  });
+  expect(runTests(['--lab', 'packages/a'])).toMatchObject({
+    status: 0,
+    total: '6 passed, 0 failed',
+  });
+  expect(runTests(['packages/a'])).toMatchObject({ status: 0, total: '31 passed, 0 failed' });
+});
+
+test('the tier may follow a path', () => {
+  write({ 'a.test.ts': passing, 'b.int.test.ts': passing.repeat(2) });
+  expect(runTests(['packages/a', '--lab'])).toMatchObject({
+    status: 0,
+    total: '2 passed, 0 failed',
+  });
+});
+
+test('a pattern that matches no test fails the run', () => {
+  write({ 'a.int.test.ts': passing });
+  const output = expect.stringContaining('no test has run');
+  expect(runTests(['--lab', '-t', 'nomatch'])).toMatchObject({ status: 1, output });
+});
+
+test('a path is refused if all its tests belong to other tiers', () => {
+  write({ 'a.int.test.ts': passing, 'b.int.test.ts': `// suite: nightly\n${passing}` });
+  const file = 'packages/a/src/b.int.test.ts';
+  const output = expect.stringContaining(`${file} has no test of the tier 'lab'`);
+  expect(runTests(['--lab', 'packages/a', `./${file}`])).toMatchObject({ status: 1, output });
+});
+
+test('a misspelt suite is refused, because no tier would run its file', () => {
+  write({ 'a.test.ts': passing, 'b.test.ts': `// suite: nighty\n${passing}` });
+  const output = expect.stringContaining("b.test.ts has the unknown suite 'nighty'");
+  expect(runTests([])).toMatchObject({ status: 1, output });
+});
+
+test('--needs prints the needs of one tier', () => {
+  write({
+    'a.int.test.ts': `// needs: root:trixie\n${passing}`,
+    'b.int.test.ts': `// needs: root:sid\n// suite: nightly\n${passing}`,
+  });
+  expect(runTests(['--lab', '--needs'])).toMatchObject({ status: 0, output: 'root:trixie\n' });
+});
+
+test('a file that cannot run and a skipped test are named, and fail the run in CI', () => {
+  write({
+    'a.test.ts': `${passing}test.skip('later', () => {});`,
+    'b.test.ts': `// needs: commit:0123abcd\n${passing}`,
+  });
+  const output = expect.stringMatching(/left out \S+b\.test\.ts: .*0123abcd.*\n.*left out .*later/);
+  expect(runTests([])).toEqual({ status: 0, total: '1 passed, 0 failed', output });
+  expect(runTests([], 'true')).toEqual({ status: 1, total: '1 passed, 2 failed', output });
+});
+
+test('files share modules, but not globals or variables, and a failure names its source line', () => {
+  const leaking = `import { count } from './shared.ts';
+test('is alone', () => {
+  expect([Reflect.get(globalThis, 'mark'), process.env['MARK']]).toEqual([undefined, undefined]);
+  Reflect.set(globalThis, 'mark', (process.env['MARK'] = 'set'));
+  count();
+});`;
+  write({
+    'shared.ts': `type Count = number;
+let calls: Count = 0;
+export function count(): void {
+  if (++calls === 2) throw new Error('loaded once');
+}`,
+    'a.test.ts': leaking,
+    'b.test.ts': leaking,
+  });
+  expect(runTests(['--runInBand'])).toEqual({
+    status: 1,
+    total: '1 passed, 1 failed',
+    output: expect.stringMatching(/loaded once.*packages\/a\/src\/shared\.ts:4:/s),
+  });
+});
