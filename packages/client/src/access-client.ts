@@ -1,28 +1,19 @@
-import type {
-  IssuedCertificates,
-  IdentityBody,
-  JoinRequest,
-  NewTokenBody,
-  TokenInfoBody,
-  CreateTokenRequest,
-} from '@muster/protocol';
-import type { RequestFunctions } from './calls.ts';
+import type { JoinRequest, CreateTokenRequest } from '@muster/protocol';
+import type { Call } from './calls.ts';
 
 /** The part of `ApiClient` about tokens and certificates. */
-export function tokenAndCertClient({ get, json }: RequestFunctions) {
+export function tokenAndCertClient(call: Call) {
   return {
     /** Sends the token's secret. Prefer `joinCluster`, which verifies the server first. */
-    join: (request: JoinRequest) => json<IssuedCertificates>('POST', '/v1/join', request),
-    tokenRole: (secret: string) =>
-      json<Pick<TokenInfoBody, 'role'>>('POST', '/v1/join/role', { secret }),
-    renewCertificate: () => json<IssuedCertificates>('POST', '/v1/renew'),
-    createToken: (request: CreateTokenRequest) => json<NewTokenBody>('POST', '/v1/tokens', request),
-    tokens: () => get<{ readonly tokens: readonly TokenInfoBody[] }>('/v1/tokens'),
-    revokeToken: (id: string) =>
-      json<TokenInfoBody>('DELETE', `/v1/tokens/${encodeURIComponent(id)}`),
-    certificates: () => get<{ readonly certificates: readonly IdentityBody[] }>('/v1/certificates'),
+    join: (request: JoinRequest) => call('POST /v1/join', { body: request }),
+    tokenRole: (secret: string) => call('POST /v1/join/role', { body: { secret } }),
+    renewCertificate: () => call('POST /v1/renew'),
+    createToken: (request: CreateTokenRequest) => call('POST /v1/tokens', { body: request }),
+    tokens: () => call('GET /v1/tokens'),
+    revokeToken: (id: string) => call('DELETE /v1/tokens/{token}', { token: id }),
+    certificates: () => call('GET /v1/certificates'),
     /** Revokes all certificates and tokens with this name or machine-id. */
     revokeCertificates: (name: string) =>
-      json<IdentityBody>('DELETE', `/v1/certificates/${encodeURIComponent(name)}`),
+      call('DELETE /v1/certificates/{holder}', { holder: name }),
   };
 }

@@ -1,7 +1,7 @@
 import type { Digest, BundleContentStream, Manifest, FileSelection } from '@muster/core/files';
-import type { BundleBody, BundlesBody, BundleStoredBody } from '@muster/protocol';
+import type { ResponseOf } from '@muster/protocol';
 import { ApiError, nullOnErrorCode } from './api-error.ts';
-import type { RequestFunctions } from './calls.ts';
+import type { Call } from './calls.ts';
 import { parseJsonResponse, streamResponseBody } from './read-response.ts';
 import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
@@ -19,7 +19,7 @@ const bodies = () => import('./bundle-bodies.ts');
  * each method throws an {ApiError} with the code `older-version`.
  */
 export function bundleClient(
-  { get }: RequestFunctions,
+  call: Call,
   transport: TransportOptions,
   { timeoutMs, isPeer }: { readonly timeoutMs: number; readonly isPeer: boolean },
 ) {
@@ -28,9 +28,9 @@ export function bundleClient(
     const message = `the musterd at ${transport.endpoint.shown} is too old to keep files for units: upgrade it first`;
     throw new ApiError(409, { error: { code: 'older-version', message } });
   };
-  async function* stream(call: Omit<HttpRequestSpec, 'silenceMs'>): AsyncGenerator<Uint8Array> {
+  async function* stream(request: Omit<HttpRequestSpec, 'silenceMs'>): AsyncGenerator<Uint8Array> {
     try {
-      yield* streamResponseBody(transport, { ...call, silenceMs: timeoutMs });
+      yield* streamResponseBody(transport, { ...request, silenceMs: timeoutMs });
     } catch (error) {
       explainAge(error);
     }
@@ -43,10 +43,10 @@ export function bundleClient(
     return `/v1/trees/${digest}${rest}${query.length > 0 ? '?' : ''}${query.join('&')}`;
   };
   return {
-    bundles: () => get<BundlesBody>('/v1/trees').catch(explainAge),
+    bundles: () => call('GET /v1/trees').catch(explainAge),
     /** Returns the record of a bundle and the machines that have it, or null if it is unknown. */
     bundle: (digest: Digest, signal?: AbortSignal) =>
-      get<BundleBody>(`/v1/trees/${digest}`, signal)
+      call('GET /v1/trees/{digest}', { digest, signal })
         .catch(nullOnErrorCode('not-found'))
         .catch(explainAge),
     /**
@@ -78,7 +78,7 @@ export function bundleClient(
       const { collectLimitedBody, gzipManifest, encodeBundleUpload } = await bodies();
       const upload = encodeBundleUpload(await gzipManifest(manifest), files);
       const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));
-      return parseJsonResponse<BundleStoredBody>(transport, answer.toString());
+      return parseJsonResponse<ResponseOf<'PUT /v1/trees/{digest}'>>(transport, answer.toString());
     },
     /**
      * Yields the chunks of a `BundleContentStream`, which the caller has to check. The first read

@@ -1,17 +1,59 @@
-/** The request functions on which the parts of `ApiClient` are built. */
-export interface RequestFunctions {
-  readonly get: <T>(path: string, signal?: AbortSignal) => Promise<T>;
-  readonly json: <T>(
-    method: string,
-    path: string,
-    body?: unknown,
-    signal?: AbortSignal,
-  ) => Promise<T>;
-  readonly longPoll: <T>(path: string, revision: number, signal?: AbortSignal) => Promise<T>;
+import { longPollTimeoutMs } from '@muster/protocol';
+import type {
+  ApiEndpoint,
+  JsonEndpoint,
+  PathParameterOf,
+  RequestOf,
+  ResponseOf,
+} from '@muster/protocol';
+
+interface CommonOptions {
+  /** The parameters of the URL. Those that are undefined are left out. */
+  readonly query?: Readonly<Record<string, string | number | boolean | undefined>>;
+  readonly body?: unknown;
+  readonly signal?: AbortSignal | undefined;
+  /** How much longer than usual the server may take to respond. */
+  readonly extraMs?: number;
 }
 
-/** Returns the path of a unit or of something below it, optionally for one machine. */
-export function unitPath(name: string, rest = '', machine?: string): string {
-  const query = machine === undefined ? '' : `?machine=${encodeURIComponent(machine)}`;
-  return `/v1/units/${encodeURIComponent(name)}${rest}${query}`;
+/** The options of a request. Each name in braces in the endpoint's path is an option too. */
+type CallOptions<E extends ApiEndpoint> = CommonOptions &
+  Readonly<Record<PathParameterOf<E>, string>> &
+  (RequestOf<E> extends undefined ? { readonly body?: never } : { readonly body: RequestOf<E> });
+
+/** The options may be left out if the endpoint has neither a body nor parameters in its path. */
+export type OptionsArgument<E extends ApiEndpoint> =
+  Record<never, never> extends CallOptions<E> ? [options?: CallOptions<E>] : [CallOptions<E>];
+
+/** Sends a request, and returns the body of the response. The endpoint decides both types. */
+export type Call = <E extends JsonEndpoint>(
+  endpoint: E,
+  ...options: OptionsArgument<E>
+) => Promise<ResponseOf<E>>;
+
+/** Returns the options of a request that waits for a change after `revision`, unless that is 0. */
+export function longPoll(revision: number, signal?: AbortSignal) {
+  return {
+    query: { newerThan: revision },
+    extraMs: revision === 0 ? 0 : longPollTimeoutMs,
+    signal,
+  };
+}
+
+/** Builds the HTTP request for an endpoint. */
+export function httpRequestFor<E extends ApiEndpoint>(endpoint: E, ...[given]: OptionsArgument<E>) {
+  const options: CommonOptions = given ?? {};
+  const { query = {}, body, signal } = options;
+
+  const [method = '', template = ''] = endpoint.split(' ');
+  const path = template.replaceAll(/\{(\w+)\}/g, (_, name: string) =>
+    encodeURIComponent(Reflect.get(options, name)),
+  );
+
+  const search = new URLSearchParams();
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined) search.set(name, String(value));
+  }
+
+  return { method, path: search.size === 0 ? path : `${path}?${search.toString()}`, body, signal };
 }

@@ -1,38 +1,24 @@
 import type { IncomingMessage } from 'node:http';
-import { longPollTimeoutMs, splitLines } from '@muster/protocol';
+import { splitLines } from '@muster/protocol';
 import type {
-  ClusterProblemsBody,
   ClusterBody,
-  EtcdMaintenanceBody,
-  EncryptionBody,
   EncryptionPatch,
-  FirewallBody,
   FirewallPatch,
-  PlacementExplainBody,
   JournalLine,
   MergedJournalRequest,
-  AlertSettingsBody,
   AlertSettingsPatch,
-  AlertTestResultBody,
-  BackupStorageBody,
   BackupStorageRequest,
   UnitsDryRunRequest,
+  ResponseOf,
   SchedulerPolicyBody,
-  ServersBody,
-  UnitStatesBody,
-  UnitDetailBody,
   UnitWriteRequest,
-  UnitsDestroyedBody,
-  UnitsDryRunBody,
-  UnitsWrittenBody,
-  VersionBody,
   WaitProgressLine,
   WaitRequest,
 } from '@muster/protocol';
 import { tokenAndCertClient } from './access-client.ts';
 import { ApiError, nullOnStatus } from './api-error.ts';
-import { unitPath } from './calls.ts';
-import type { RequestFunctions } from './calls.ts';
+import { httpRequestFor } from './calls.ts';
+import type { Call } from './calls.ts';
 import { dataOperationClient } from './data-client.ts';
 import { discoveryClient } from './discovery-client.ts';
 import { UnreachableError } from './endpoint.ts';
@@ -117,38 +103,36 @@ function clientOver(
   afterResponse?: () => Promise<void>,
 ) {
   let silentSince: number | null = null;
-  const request = async <T>(call: HttpRequestSpec): Promise<T> => {
-    const value = parseJsonResponse<T>(transport, await jsonTextOf(transport, call));
+  const call: Call = async (endpoint, ...options) => {
+    const silenceMs = timeoutMs + (options[0]?.extraMs ?? 0);
+    const text = await jsonTextOf(transport, {
+      ...httpRequestFor(endpoint, ...options),
+      silenceMs,
+    });
+    const value = parseJsonResponse<ResponseOf<typeof endpoint>>(transport, text);
+
     silentSince = readEtcdOutageStart(value) ?? silentSince;
     await afterResponse?.();
     return value;
   };
-  const json: RequestFunctions['json'] = (method, path, body, signal) =>
-    request({ method, path, body, silenceMs: timeoutMs, signal });
-  const longPoll: RequestFunctions['longPoll'] = (path, revision, signal) => {
-    const silenceMs = timeoutMs + (revision === 0 ? 0 : longPollTimeoutMs);
-    const query = `${path.includes('?') ? '&' : '?'}newerThan=${revision}`;
-    return request({ method: 'GET', path: `${path}${query}`, silenceMs, signal });
-  };
-  const get: RequestFunctions['get'] = (path, signal) => json('GET', path, undefined, signal);
-  const calls = { get, json, longPoll };
-  const bundles = bundleClient(calls, transport, { timeoutMs, isPeer });
-  const postUnits = unitFilePoster(calls, bundles.bundles);
+
+  const bundles = bundleClient(call, transport, { timeoutMs, isPeer });
+  const postUnits = unitFilePoster(call, bundles.bundles);
   return {
-    ...tokenAndCertClient(calls),
-    ...dataOperationClient(calls),
-    ...discoveryClient(calls),
-    ...machineAdminClient(calls),
-    ...projectClient(calls, postUnits),
-    ...restoreHoldClient(calls),
+    ...tokenAndCertClient(call),
+    ...dataOperationClient(call),
+    ...discoveryClient(call),
+    ...machineAdminClient(call),
+    ...projectClient(call, postUnits),
+    ...restoreHoldClient(call),
     ...bundles,
-    ...imageClient(request),
-    ...remoteExecClient(calls, transport, timeoutMs),
+    ...imageClient(call, timeoutMs),
+    ...remoteExecClient(call, transport, timeoutMs),
     ...restoreNoticeClient(transport),
 
-    ...clusterListClient(calls, false),
+    ...clusterListClient(call, false),
     /** Returns list readers that fetch only changed rows on later calls. Calls must not overlap. */
-    followLists: () => clusterListClient(calls, true),
+    followLists: () => clusterListClient(call, true),
     /**
      * Returns the start of an etcd outage that a response has reported since the last call, in ms
      * since the epoch, or null. Those responses show the cluster as it was at that time.
@@ -166,9 +150,9 @@ function clientOver(
       return isStream || transport.agent === null ? run() : transport.agent.inTurn(run);
     },
     /** Sends a GET request and returns the raw response, also if it has an error status. */
-    rawGet: (call: Pick<HttpRequestSpec, 'path' | 'signal' | 'usesPool'>) =>
-      sendRequest(transport, { ...call, method: 'GET', silenceMs: null, deadlineMs: timeoutMs }),
-    version: () => get<VersionBody>('/v1/version'),
+    rawGet: (request: Pick<HttpRequestSpec, 'path' | 'signal' | 'usesPool'>) =>
+      sendRequest(transport, { ...request, method: 'GET', silenceMs: null, deadlineMs: timeoutMs }),
+    version: () => call('GET /v1/version'),
     /** Yields the bytes of a backup, which the caller must verify. The first read sends the request. */
     backup: (files: 'all' | 'available' | 'none') =>
       streamResponseBody(transport, {
@@ -176,81 +160,69 @@ function clientOver(
         path: `/v1/backup?files=${files}`,
         silenceMs: timeoutMs,
       }),
-    backupStorage: () => get<BackupStorageBody>('/v1/backup-storage'),
-    setBackupStorage: (body: BackupStorageRequest) => {
-      const silenceMs = timeoutMs + storageTestMs;
-      return request<BackupStorageBody>({
-        method: 'PUT',
-        path: '/v1/backup-storage',
-        body,
-        silenceMs,
-      });
-    },
-    removeBackupStorage: () => json<BackupStorageBody>('DELETE', '/v1/backup-storage'),
-    requestClusterBackup: () => json<BackupStorageBody>('POST', '/v1/backup-storage/run'),
-    notify: () => get<AlertSettingsBody>('/v1/notify'),
-    setNotify: (body: AlertSettingsPatch) => {
-      const silenceMs = timeoutMs + (body.testFirst ? notifyTestMs : 0);
-      return request<AlertSettingsBody>({ method: 'PATCH', path: '/v1/notify', body, silenceMs });
-    },
-    removeNotify: () => json<AlertSettingsBody>('DELETE', '/v1/notify'),
-    testNotify: () => {
-      const call = { method: 'POST', path: '/v1/notify/test', silenceMs: timeoutMs + notifyTestMs };
-      return request<AlertTestResultBody>(call);
-    },
-    problems: () => get<ClusterProblemsBody>('/v1/causes'),
-    servers: () => get<ServersBody>('/v1/servers'),
-    etcdMaintenance: () => get<EtcdMaintenanceBody>('/v1/servers/maintenance'),
+    backupStorage: () => call('GET /v1/backup-storage'),
+    setBackupStorage: (body: BackupStorageRequest) =>
+      call('PUT /v1/backup-storage', { body, extraMs: storageTestMs }),
+    removeBackupStorage: () => call('DELETE /v1/backup-storage'),
+    requestClusterBackup: () => call('POST /v1/backup-storage/run'),
+    notify: () => call('GET /v1/notify'),
+    setNotify: (body: AlertSettingsPatch) =>
+      call('PATCH /v1/notify', { body, extraMs: body.testFirst ? notifyTestMs : 0 }),
+    removeNotify: () => call('DELETE /v1/notify'),
+    testNotify: () => call('POST /v1/notify/test', { extraMs: notifyTestMs }),
+    problems: () => call('GET /v1/causes'),
+    servers: () => call('GET /v1/servers'),
+    etcdMaintenance: () => call('GET /v1/servers/maintenance'),
     /** Begins the next restart or defragmentation of etcd. Does not wait for its end. */
-    maintainEtcd: () => json<EtcdMaintenanceBody>('POST', '/v1/servers/maintenance'),
+    maintainEtcd: () => call('POST /v1/servers/maintenance'),
     cluster: async (): Promise<ClusterBody> => {
       type ClusterOfAnyVersion = Omit<ClusterBody, 'rebalance'> & Partial<ClusterBody>;
-      const body = await get<ClusterOfAnyVersion>('/v1/cluster');
+      const body: ClusterOfAnyVersion = await call('GET /v1/cluster');
       // Older versions of musterd do not send `rebalance`.
       return { ...body, rebalance: body.rebalance ?? null };
     },
     /** Changes the policy of the whole cluster. It does not move units that already run. */
     setPolicy: (policy: Partial<Omit<SchedulerPolicyBody, 'origin'>>) =>
-      json<SchedulerPolicyBody>('PATCH', '/v1/cluster', policy),
-    encryption: () => get<EncryptionBody>('/v1/encryption'),
-    setEncryption: (patch: EncryptionPatch) =>
-      json<EncryptionBody>('PATCH', '/v1/encryption', patch),
-    firewall: () => get<FirewallBody>('/v1/firewall'),
-    setFirewall: (patch: FirewallPatch) => json<FirewallBody>('PATCH', '/v1/firewall', patch),
-    states: async () => (await get<UnitStatesBody>('/v1/states')).states,
+      call('PATCH /v1/cluster', { body: policy }),
+    encryption: () => call('GET /v1/encryption'),
+    setEncryption: (patch: EncryptionPatch) => call('PATCH /v1/encryption', { body: patch }),
+    firewall: () => call('GET /v1/firewall'),
+    setFirewall: (patch: FirewallPatch) => call('PATCH /v1/firewall', { body: patch }),
+    states: async () => (await call('GET /v1/states')).states,
     /** Returns null when there is no such unit. */
-    unit: (name: string) => get<UnitDetailBody>(unitPath(name)).catch(nullOnStatus(404)),
+    unit: (name: string) => call('GET /v1/units/{name}', { name }).catch(nullOnStatus(404)),
     /** Explains why a unit is on its machine, or why no machine can take it. It must exist. */
-    explain: (name: string) => get<PlacementExplainBody>(`${unitPath(name)}/explanation`),
+    explain: (name: string) => call('GET /v1/units/{name}/explanation', { name }),
     /** Returns what a write of these units would do, without writing. */
-    planUnits: (request: UnitsDryRunRequest) => json<UnitsDryRunBody>('POST', '/v1/plan', request),
+    planUnits: (request: UnitsDryRunRequest) => call('POST /v1/plan', { body: request }),
     /** Writes all units, or none of them if one is refused. */
     writeUnits: (requests: readonly UnitWriteRequest[]) =>
       sendWithStopKeyFallback(requests, (units) =>
-        postUnits<UnitsWrittenBody>('/v1/units', { units }),
+        postUnits({ units }, (body) => call('POST /v1/units', { body })),
       ),
-    destroyUnits: (names: readonly string[]) =>
-      json<UnitsDestroyedBody>('POST', '/v1/units/destroy', { names }),
+    destroyUnits: (names: readonly string[]) => call('POST /v1/units/destroy', { body: { names } }),
     /** Yields lines as the server sends them. The last one is `end` or `error`. */
     wait: (request: WaitRequest, signal?: AbortSignal) => waitLines(transport, request, signal),
     /** Returns the output of `systemctl status` on the machine that has the unit, or on `machine`. */
     status: (name: string, machine?: string) => {
-      const path = unitPath(name, '/status', machine);
-      return textOf(transport, { method: 'GET', path, silenceMs: timeoutMs });
+      const request = httpRequestFor('GET /v1/units/{name}/status', { name, query: { machine } });
+      return textOf(transport, { ...request, silenceMs: timeoutMs });
     },
     journal: (name: string, journal: JournalOptions, signal?: AbortSignal) => {
-      const path = `${unitPath(name)}/journal?${journalQuery(journal)}`;
+      const query = journalQuery(journal);
+      const request = httpRequestFor('GET /v1/units/{name}/journal', { name, query, signal });
       const silenceMs = journal.follow === true ? null : timeoutMs;
-      const call = { method: 'GET', path, silenceMs, responseMs: timeoutMs, signal };
-      return streamResponseBody(transport, call, journal.onBegin);
+      const limits = { silenceMs, responseMs: timeoutMs };
+      return streamResponseBody(transport, { ...request, ...limits }, journal.onBegin);
     },
     /** Yields the lines of a merged journal, in the batches in which they arrive. */
     async *mergedJournal(
       body: MergedJournalRequest,
       signal: AbortSignal,
     ): AsyncGenerator<JournalLine[]> {
-      const call = { method: 'POST', path: '/v1/journal', body, responseMs: timeoutMs, signal };
-      const chunks = streamResponseBody(transport, { ...call, silenceMs: journalSilenceMs });
+      const request = httpRequestFor('POST /v1/journal', { body, signal });
+      const limits = { silenceMs: journalSilenceMs, responseMs: timeoutMs };
+      const chunks = streamResponseBody(transport, { ...request, ...limits });
       for await (const lines of splitLines(chunks, Infinity)) {
         yield lines.map((line) => parseJsonResponse<JournalLine>(transport, line ?? ''));
       }
@@ -263,8 +235,8 @@ function clientOver(
     events: (query: EventsQuery, signal?: AbortSignal) => {
       const path = `/v1/events?${eventsQueryString(query)}`;
       const silenceMs = eventsSilenceMs;
-      const call = { method: 'GET', path, silenceMs, responseMs: timeoutMs, signal };
-      return readEvents(streamResponseBody(transport, call), transport.endpoint.shown);
+      const request = { method: 'GET', path, silenceMs, responseMs: timeoutMs, signal };
+      return readEvents(streamResponseBody(transport, request), transport.endpoint.shown);
     },
   };
 }
@@ -286,8 +258,8 @@ async function* waitLines(
   request: WaitRequest,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<WaitProgressLine> {
-  const call = { method: 'POST', path: '/v1/wait', body: request, silenceMs: waitSilenceMs };
-  const chunks = streamResponseBody(transport, { ...call, signal });
+  const call = httpRequestFor('POST /v1/wait', { body: request, signal });
+  const chunks = streamResponseBody(transport, { ...call, silenceMs: waitSilenceMs });
   for await (const lines of splitLines(chunks, Infinity)) {
     for (const line of lines) {
       const read = parseJsonResponse<WaitProgressLine>(transport, line ?? '');
@@ -298,13 +270,11 @@ async function* waitLines(
   throw new UnreachableError(`musterd at ${transport.endpoint.shown} ended the wait early`);
 }
 
-function journalQuery({ lines, follow, machine, ...texts }: JournalOptions): string {
-  const query = new URLSearchParams();
-  if (lines !== undefined) query.set('lines', lines === null ? 'all' : String(lines));
-  if (follow === true) query.set('follow', 'true');
-  for (const [name, text] of Object.entries(texts)) {
-    if (typeof text === 'string') query.set(name, text);
-  }
-  if (machine !== undefined) query.set('machine', machine);
-  return query.toString();
+function journalQuery({ lines, follow, ...others }: JournalOptions) {
+  const texts = Object.entries(others).filter((entry) => typeof entry[1] === 'string');
+  return {
+    lines: lines === null ? 'all' : lines,
+    ...(follow === true && { follow }),
+    ...Object.fromEntries(texts),
+  };
 }

@@ -1,30 +1,22 @@
-import type {
-  DataOperationRequest,
-  DataOperationsBody,
-  DataOperationStoredBody,
-  DataRestorePlanBody,
-} from '@muster/protocol';
+import type { DataOperationRequest } from '@muster/protocol';
 import { nullIfUnsupported } from './api-error.ts';
-import { unitPath } from './calls.ts';
-import type { RequestFunctions } from './calls.ts';
+import { longPoll } from './calls.ts';
+import type { Call } from './calls.ts';
 
 /** The part of `ApiClient` about the moves with data and the restores that the leader carries out. */
-export function dataOperationClient({ get, json, longPoll }: RequestFunctions) {
-  const path = '/v1/data-operations';
+export function dataOperationClient(call: Call) {
   return {
     /** Empty for an older musterd. */
     dataOperations: async () =>
-      (await get<DataOperationsBody>(path).catch(nullIfUnsupported))?.operations ?? [],
+      (await call('GET /v1/data-operations').catch(nullIfUnsupported))?.operations ?? [],
     dataOperationsAfter: (revision: number, signal?: AbortSignal) =>
-      longPoll<DataOperationsBody>(path, revision, signal),
+      call('GET /v1/data-operations', longPoll(revision, signal)),
     /** Like `dataRestorePlan`, for a restore that continues the unit's unfinished one. */
-    repeatedDataRestorePlan: (name: string, machine?: string) => {
-      const query = new URLSearchParams({ repeat: 'true', ...(machine && { machine }) });
-      return get<DataRestorePlanBody>(unitPath(name, `/data-restore-plan?${query.toString()}`));
-    },
+    repeatedDataRestorePlan: (name: string, machine?: string) =>
+      call('GET /v1/units/{name}/data-restore-plan', { name, query: { repeat: true, machine } }),
     beginDataOperation: (name: string, request: DataOperationRequest) =>
-      json<DataOperationStoredBody>('POST', unitPath(name, '/data-operation'), request),
+      call('POST /v1/units/{name}/data-operation', { name, body: request }),
     cancelDataOperation: (name: string, force = false) =>
-      json<DataOperationStoredBody>('DELETE', unitPath(name, `/data-operation?force=${force}`)),
+      call('DELETE /v1/units/{name}/data-operation', { name, query: { force } }),
   };
 }

@@ -1,22 +1,15 @@
-import type { ImageDescription, ImageQuery } from '@muster/core';
-import type { HttpRequestSpec } from './transport.ts';
+import type { RequestOf } from '@muster/protocol';
+import type { Call } from './calls.ts';
 
 /** The response comes only after the pulls. */
 const silenceMs = 3600_000;
 
-export function imageClient(request: <T>(call: HttpRequestSpec) => Promise<T>) {
-  const post = (path: string, body: ImageQuery, signal?: AbortSignal) =>
-    request<{ readonly images: readonly ImageDescription[] }>({
-      method: 'POST',
-      path,
-      body,
-      silenceMs,
-      signal,
-    });
+export function imageClient(call: Call, timeoutMs: number) {
+  const extraMs = silenceMs - timeoutMs;
   return {
-    describeImages: (query: ImageQuery & { readonly near?: string }, signal?: AbortSignal) =>
-      post('/v1/images', query, signal),
-    describeLocalImages: (query: ImageQuery, signal: AbortSignal) =>
-      post('/v1/local/images', query, signal),
+    describeImages: (body: RequestOf<'POST /v1/images'>, signal?: AbortSignal) =>
+      call('POST /v1/images', { body, extraMs, signal }),
+    describeLocalImages: (body: RequestOf<'POST /v1/local/images'>, signal: AbortSignal) =>
+      call('POST /v1/local/images', { body, extraMs, signal }),
   };
 }

@@ -4,10 +4,10 @@ import type {
   MachinesBody,
   UnitStatesBody,
   UnitBody,
-  UnitsBody,
   UnitStateBody,
 } from '@muster/protocol';
-import type { RequestFunctions } from './calls.ts';
+import { longPoll } from './calls.ts';
+import type { Call } from './calls.ts';
 
 /** Fills in the fields of a machine that older versions of musterd do not send. */
 function withDefaults(
@@ -25,14 +25,13 @@ function withDefaults(
  * The part of `ApiClient` that reads the long lists of machines, units and states.
  * @param keepsCopies - caches each list, and then asks only for its changes
  */
-export function clusterListClient({ get, longPoll }: RequestFunctions, keepsCopies: boolean) {
+export function clusterListClient(call: Call, keepsCopies: boolean) {
   const machines = new ListCache<MachineBody>(listRowKeyFunctions.machines);
   const units = new ListCache<UnitBody>(listRowKeyFunctions.units);
   const states = new ListCache<UnitStateBody>(listRowKeyFunctions.states);
-  const since = ({ revision }: { revision: number }): string =>
-    keepsCopies ? `?since=${revision}` : '';
+  const since = ({ revision }: { revision: number }) => (keepsCopies ? { since: revision } : {});
   const allMachines = async (): Promise<MachinesBody> => {
-    const body = await get<MachinesBody>(`/v1/machines${since(machines)}`);
+    const body = await call('GET /v1/machines', { query: since(machines) });
     return { ...body, machines: machines.apply(body, body.machines.map(withDefaults)) };
   };
   return {
@@ -40,14 +39,18 @@ export function clusterListClient({ get, longPoll }: RequestFunctions, keepsCopi
     allMachines,
     machines: async () => (await allMachines()).machines,
     units: async (): Promise<readonly UnitBody[]> => {
-      const body = await get<UnitsBody>(`/v1/units${since(units)}`);
+      const body = await call('GET /v1/units', { query: since(units) });
       return units.apply(body, body.units);
     },
     /** Long poll. Resolves at a change after `revision`, or after about 20 s; for 0, at once. */
     statesAfter: async (revision: number, signal?: AbortSignal): Promise<UnitStatesBody> => {
-      const path = `/v1/states${since(states)}`;
+      const poll = longPoll(revision, signal);
+      const query = { ...since(states), ...poll.query };
       // Older versions of musterd do not send `pending`.
-      const body = await longPoll<Omit<UnitStatesBody, 'pending'>>(path, revision, signal);
+      const body: Omit<UnitStatesBody, 'pending'> = await call('GET /v1/states', {
+        ...poll,
+        query,
+      });
       return { pending: [], ...body, states: states.apply(body, body.states) };
     },
   };

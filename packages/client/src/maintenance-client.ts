@@ -1,122 +1,95 @@
 import type {
-  BrakeBody,
-  CordonBody,
   CordonRequest,
-  DrainBegunBody,
-  DrainProgressBody,
   DrainRequest,
-  MachineForgottenBody,
-  MachinesDeclaredLostBody,
-  MachineNamesBody,
-  MachinesBody,
-  MachineUsageBody,
-  MetadataBody,
-  MoveBegunBody,
   MoveRequest,
-  MovesBody,
-  RebalanceBegunBody,
-  RebalancePlanBody,
   RebalanceRequest,
-  RebalanceStatusBody,
-  RebalanceStoppedBody,
-  RebootBegunBody,
-  UsageBody,
   UsageQuery,
-  OsUpdatesBody,
   PackageAction,
   PackageSkipRequest,
-  PackageSkipsBody,
   UpdateGroupPatch,
-  UpdateGroupWrittenBody,
-  LeftDataBody,
-  MetadataPlanBody,
 } from '@muster/protocol';
 import { nullIfUnsupported } from './api-error.ts';
-import { unitPath } from './calls.ts';
-import type { RequestFunctions } from './calls.ts';
+import { longPoll } from './calls.ts';
+import type { Call } from './calls.ts';
 
 /** The part of `ApiClient` that changes and updates machines, and moves units between them. */
-export function machineAdminClient({ get, json, longPoll }: RequestFunctions) {
-  const path = (machine: string): string => `/v1/machines/${encodeURIComponent(machine)}`;
-  const groupPath = (group: string): string => `/v1/updates/${encodeURIComponent(group)}`;
+export function machineAdminClient(call: Call) {
   return {
     /** Returns the current resource usage of a machine's units, as that machine measures it. */
-    machineUse: (machine: string) => get<MachineUsageBody>(`${path(machine)}/use`),
+    machineUse: (machine: string) => call('GET /v1/machines/{id}/use', { id: machine }),
     /** Returns the resource counters of units, which the server collects from their machines. */
-    use: (query: UsageQuery, signal?: AbortSignal) =>
-      get<UsageBody>(`/v1/use?${new URLSearchParams(query).toString()}`, signal),
+    use: (query: UsageQuery, signal?: AbortSignal) => call('GET /v1/use', { query, signal }),
     patchMetadata: (machine: string, patch: Readonly<Record<string, string | null>>) =>
-      json<MetadataBody>('PATCH', `${path(machine)}/metadata`, patch),
+      call('PATCH /v1/machines/{id}/metadata', { id: machine, body: patch }),
     /** Returns what the patch would mean for units with data. Null for an older musterd. */
     metadataPlan: (machine: string, patch: Readonly<Record<string, string | null>>) =>
-      json<MetadataPlanBody>('POST', `${path(machine)}/metadata-plan`, patch).catch(
+      call('POST /v1/machines/{id}/metadata-plan', { id: machine, body: patch }).catch(
         nullIfUnsupported,
       ),
     /** Lists the data that units have left on other machines. Empty for an older musterd. */
-    leftData: async () =>
-      (await get<LeftDataBody>('/v1/left-data').catch(nullIfUnsupported))?.entries ?? [],
+    leftData: async () => (await call('GET /v1/left-data').catch(nullIfUnsupported))?.entries ?? [],
     /** Removes everything that is stored about an absent machine. Waits up to about 10 s for it. */
-    forgetMachine: (machine: string) => json<MachineForgottenBody>('DELETE', path(machine)),
+    forgetMachine: (machine: string) => call('DELETE /v1/machines/{id}', { id: machine }),
     /** Returns the names of all known machines, or null if musterd is too old for this route. */
     machineNames: (signal?: AbortSignal) =>
-      get<MachineNamesBody>('/v1/machine-names', signal).catch(nullIfUnsupported),
+      call('GET /v1/machine-names', { signal }).catch(nullIfUnsupported),
     /** Returns the absent machines, and whether the brake stops failover because they are many. */
-    brake: () => get<BrakeBody & Pick<MachinesBody, 'absent'>>('/v1/brake'),
+    brake: () => call('GET /v1/brake'),
     /** Declares absent machines as lost: the brake no longer stops failover of their units. */
     acceptLosses: (machines: readonly string[]) =>
-      json<MachinesDeclaredLostBody>('POST', '/v1/brake/release', { machines }),
+      call('POST /v1/brake/release', { body: { machines } }),
     /** Makes a machine take no new units. */
     cordon: (machine: string, request: CordonRequest) =>
-      json<CordonBody>('PUT', `${path(machine)}/cordon`, request),
+      call('PUT /v1/machines/{id}/cordon', { id: machine, body: request }),
     /** Makes a machine take new units again, and ends its drain. */
-    uncordon: (machine: string) => json<CordonBody>('DELETE', `${path(machine)}/cordon`),
+    uncordon: (machine: string) => call('DELETE /v1/machines/{id}/cordon', { id: machine }),
     /** Asks the leader to move the units of a machine away. Does not wait for the moves. */
     drain: (machine: string, request: DrainRequest) =>
-      json<DrainBegunBody>('PUT', `${path(machine)}/drain`, request),
+      call('PUT /v1/machines/{id}/drain', { id: machine, body: request }),
     /**
      * Returns the progress of a drain, or a preview if none has begun. `isForced` previews a forced
      * drain. The response is at least as new as `afterRevision`.
      */
     drainStatus: (machine: string, { isForced = false, afterRevision = 0 } = {}) => {
-      const query = `force=${isForced}&afterRevision=${afterRevision}`;
-      return get<DrainProgressBody>(`${path(machine)}/drain?${query}`);
+      const query = { force: isForced, afterRevision };
+      return call('GET /v1/machines/{id}/drain', { id: machine, query });
     },
     /** Asks the leader to drain, reboot and check a machine. Does not wait for it. */
     reboot: (machine: string, request: DrainRequest) =>
-      json<RebootBegunBody>('PUT', `${path(machine)}/reboot`, request),
+      call('PUT /v1/machines/{id}/reboot', { id: machine, body: request }),
     /** Returns what a reboot would do, if the machines in `all` were rebooted with it. */
     rebootPlan: (
       machine: string,
       { isForced, all }: { isForced: boolean; all: readonly string[] },
     ) => {
-      const query = `force=${isForced}&with=${encodeURIComponent(all.join(','))}`;
-      return get<DrainProgressBody>(`${path(machine)}/reboot?${query}`);
+      const query = { force: isForced, with: all.join(',') };
+      return call('GET /v1/machines/{id}/reboot', { id: machine, query });
     },
     /** Asks the leader to move a unit. Does not wait for it. */
     moveUnit: (name: string, machine: string, consent?: Omit<MoveRequest, 'machine'>) =>
-      json<MoveBegunBody>('POST', unitPath(name, '/move'), { machine, ...consent }),
+      call('POST /v1/units/{name}/move', { name, body: { machine, ...consent } }),
     /** Long-polls the moves of units, like `statesAfter`. */
     movesAfter: (revision: number, signal?: AbortSignal) =>
-      longPoll<MovesBody>('/v1/moves', revision, signal),
+      call('GET /v1/moves', longPoll(revision, signal)),
     /** Returns the moves that a rebalance would make now, without making them. */
-    rebalancePlan: () => get<RebalancePlanBody>('/v1/rebalance/plan'),
+    rebalancePlan: () => call('GET /v1/rebalance/plan'),
     /** Asks the leader to begin a rebalance. Does not wait for the moves. */
-    beginRebalance: (request: RebalanceRequest) =>
-      json<RebalanceBegunBody>('POST', '/v1/rebalance', request),
+    beginRebalance: (request: RebalanceRequest) => call('POST /v1/rebalance', { body: request }),
     /** Asks the leader to begin no more moves. Does not wait for moves in progress. */
-    stopRebalance: () => json<RebalanceStoppedBody>('DELETE', '/v1/rebalance'),
+    stopRebalance: () => call('DELETE /v1/rebalance'),
     /** Long-polls the status of the rebalance, like `statesAfter`. */
     rebalanceAfter: (revision: number, signal?: AbortSignal) =>
-      longPoll<RebalanceStatusBody>('/v1/rebalance', revision, signal),
+      call('GET /v1/rebalance', longPoll(revision, signal)),
     /** @param afterRevision - the response is at least as new as this revision */
-    updates: (afterRevision = 0) =>
-      get<OsUpdatesBody>(`/v1/updates?afterRevision=${afterRevision}`),
+    updates: (afterRevision = 0) => call('GET /v1/updates', { query: { afterRevision } }),
     /** @param patch - null turns the updates of the group off */
-    setUpdates: (group: string, patch: UpdateGroupPatch | null): Promise<UpdateGroupWrittenBody> =>
-      patch === null ? json('DELETE', groupPath(group)) : json('PATCH', groupPath(group), patch),
+    setUpdates: (group: string, patch: UpdateGroupPatch | null) =>
+      patch === null
+        ? call('DELETE /v1/updates/{group}', { group })
+        : call('PATCH /v1/updates/{group}', { group, body: patch }),
     actOnPackages: (group: string, action: PackageAction) =>
-      json<{ revision: number }>('POST', `${groupPath(group)}/packages`, { action }),
+      call('POST /v1/updates/{group}/packages', { group, body: { action } }),
     skipPackages: (group: string, request: PackageSkipRequest) =>
-      json<PackageSkipsBody>('POST', `${groupPath(group)}/skips`, request),
+      call('POST /v1/updates/{group}/skips', { group, body: request }),
   };
 }

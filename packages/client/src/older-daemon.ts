@@ -3,7 +3,7 @@ import type { VersionedFeature } from '@muster/core';
 import { mayHaveBundles } from '@muster/core/files';
 import type { UnitWriteRequest, VersionBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
-import type { RequestFunctions } from './calls.ts';
+import type { Call } from './calls.ts';
 
 /**
  * Sends a request for units, and retries without the key `stop` if musterd may be too old for it.
@@ -48,12 +48,12 @@ function assertKnows(daemon: VersionBody, feature: VersionedFeature, harm: strin
  * gets a key that an older musterd refuses.
  * @param assertKnowsFiles - throws a clearer error if musterd's age caused the refusal
  */
-export function unitFilePoster(
-  { get, json }: RequestFunctions,
-  assertKnowsFiles: () => Promise<unknown>,
-) {
-  const readVersion = () => get<VersionBody>('/v1/version');
-  return async <T>(path: string, body: { readonly units?: readonly UnitWriteRequest[] }) => {
+export function unitFilePoster(call: Call, assertKnowsFiles: () => Promise<unknown>) {
+  const readVersion = () => call('GET /v1/version');
+  return async <Body extends { readonly units?: readonly UnitWriteRequest[] }, Result>(
+    body: Body,
+    post: (body: Body) => Promise<Result>,
+  ) => {
     const { units = [] } = body;
     const bringsFiles = units.some(({ file = '' }) => mayHaveBundles(file));
     const hasAccessRules = units.some(({ file = '' }) =>
@@ -66,7 +66,7 @@ export function unitFilePoster(
       for (const { feature, option } of options) assertKnows(daemon, feature, `ignore ${option}=`);
     }
     try {
-      return await json<T>('POST', path, {
+      return await post({
         ...body,
         ...(bringsFiles && { bringsFiles }),
         ...(hasAccessRules && { hasAccessRules }),

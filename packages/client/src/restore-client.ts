@@ -1,31 +1,25 @@
 import type { SignedRestoreNotice } from '@muster/core/recovery';
-import type {
-  AcceptRestoreRequest,
-  KeptCopiesReleasedBody,
-  KeptUnitFilesBody,
-  RestoreAcceptedBody,
-  RestoreStatusBody,
-} from '@muster/protocol';
-import type { RequestFunctions } from './calls.ts';
+import type { AcceptRestoreRequest, KeptCopiesReleasedBody } from '@muster/protocol';
+import { longPoll } from './calls.ts';
+import type { Call } from './calls.ts';
 import { UnreachableError } from './endpoint.ts';
 import { collectBody, streamResponseBody } from './read-response.ts';
 import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
 /** The part of `ApiClient` about the hold after a restore, and about kept units. */
-export function restoreHoldClient({ get, json, longPoll }: RequestFunctions) {
+export function restoreHoldClient(call: Call) {
   return {
-    restore: () => get<RestoreStatusBody>('/v1/restore'),
+    restore: () => call('GET /v1/restore'),
     /** Long-polls the status of the restore, like `statesAfter`. */
     restoreAfter: (revision: number, signal?: AbortSignal) =>
-      longPoll<RestoreStatusBody>('/v1/restore', revision, signal),
+      call('GET /v1/restore', longPoll(revision, signal)),
     /** Asks the leader to end the hold. Does not wait for it. */
     acceptRestore: (request: AcceptRestoreRequest) =>
-      json<RestoreAcceptedBody>('POST', '/v1/restore/accept', request),
+      call('POST /v1/restore/accept', { body: request }),
     /** Releases copies kept since a restore, so that the records apply again. Does not wait. */
     releaseKept: (copies: KeptCopiesReleasedBody['copies'], credentials?: readonly string[]) =>
-      json<KeptCopiesReleasedBody>('POST', '/v1/kept/release', { copies, credentials }),
-    keptFiles: (machine: string) =>
-      get<KeptUnitFilesBody>(`/v1/machines/${encodeURIComponent(machine)}/kept-files`),
+      call('POST /v1/kept/release', { body: { copies, ...(credentials && { credentials }) } }),
+    keptFiles: (machine: string) => call('GET /v1/machines/{id}/kept-files', { id: machine }),
   };
 }
 
@@ -37,9 +31,9 @@ const maxAnswerBytes = 1 << 20;
  * etcd. It returns JSON texts, which the caller must validate, because workers are not trusted.
  */
 export function restoreNoticeClient(transport: TransportOptions) {
-  const textOf = async (call: Omit<HttpRequestSpec, 'path' | 'silenceMs'>): Promise<string> => {
+  const textOf = async (request: Omit<HttpRequestSpec, 'path' | 'silenceMs'>): Promise<string> => {
     const path = '/v1/local/store';
-    const answer = streamResponseBody(transport, { ...call, path, silenceMs: null });
+    const answer = streamResponseBody(transport, { ...request, path, silenceMs: null });
     const tooLong = (): Error => new UnreachableError('the answer is too long');
     return (await collectBody(answer, { maxBytes: maxAnswerBytes, tooLong })).toString();
   };

@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net';
-import type { ExecTargetBody, ExecsStoppedBody, ForwardTargetBody } from '@muster/protocol';
+import type { ExecTargetBody, JsonEndpoint, ResponseOf } from '@muster/protocol';
 import { explainMissingRoute } from './api-error.ts';
-import { unitPath } from './calls.ts';
-import type { RequestFunctions } from './calls.ts';
+import { httpRequestFor } from './calls.ts';
+import type { Call, OptionsArgument } from './calls.ts';
 import { unreachableError } from './endpoint.ts';
 import {
   collectBody,
@@ -22,62 +22,59 @@ export interface PortChoice {
   readonly port?: number | undefined;
 }
 
-function portPath(name: string, end: string, { machine, port }: PortChoice): string {
-  const path = unitPath(name, end, machine);
-  return port === undefined ? path : `${path}${machine === undefined ? '?' : '&'}port=${port}`;
-}
+type BuiltRequest = ReturnType<typeof httpRequestFor>;
 
-export function remoteExecClient(
-  { get }: RequestFunctions,
-  transport: TransportOptions,
-  timeoutMs: number,
-) {
-  const upgrade = async (path: string, signal?: AbortSignal): Promise<Socket> => {
-    const call = {
-      method: 'POST',
-      path,
-      upgrade: execUpgradeHeader,
-      silenceMs: timeoutMs,
-      signal,
-    };
-    const response = await sendRequest(transport, call);
+export function remoteExecClient(call: Call, transport: TransportOptions, timeoutMs: number) {
+  const upgrade = async (request: BuiltRequest): Promise<Socket> => {
+    const options = { upgrade: execUpgradeHeader, silenceMs: timeoutMs };
+    const response = await sendRequest(transport, { ...request, ...options });
     if (response.statusCode === 101) return response.socket;
     await throwIfError(transport, response);
     response.destroy();
     throw unreachableError(transport.endpoint, new Error('what answers there is not musterd'));
   };
-  const connect = async (path: string, signal?: AbortSignal) =>
-    new ExecFrameChannel(await upgrade(path, signal));
-  const stop = async <T>(path: string, silenceMs: number, signal?: AbortSignal): Promise<T> => {
-    const call = { method: 'DELETE', path, silenceMs, signal };
-    const body = await collectBody(streamResponseBody(transport, call));
-    return parseJsonResponse<T>(transport, body.toString());
+  const connect = async (request: BuiltRequest) => new ExecFrameChannel(await upgrade(request));
+  const stop = async <E extends JsonEndpoint>(
+    endpoint: E,
+    silenceMs: number,
+    ...options: OptionsArgument<E>
+  ) => {
+    const request = { ...httpRequestFor(endpoint, ...options), silenceMs };
+    const body = await collectBody(streamResponseBody(transport, request));
+    return parseJsonResponse<ResponseOf<E>>(transport, body.toString());
   };
   return {
     hasRuns: async () => {
-      const { paths } = await get<{ readonly paths: object }>('/v1/openapi.json');
-      return '/v1/local/runs' in paths;
+      const document = await call('GET /v1/openapi.json');
+      return 'paths' in document && '/v1/local/runs' in Object(document.paths);
     },
     runPlace: (name: string, machine?: string) =>
-      get<ExecTargetBody>(unitPath(name, '/run-place', machine)),
+      call('GET /v1/units/{name}/run-place', { name, query: { machine } }),
     /** Returns a channel for `startRemoteExec`. Nothing is started yet. */
     connectRun: ({ unit, machine }: ExecTargetBody, signal?: AbortSignal) =>
-      connect(unitPath(unit, '/runs', machine), signal),
-    connectLocalRun: (signal?: AbortSignal) => connect('/v1/local/runs', signal),
-    forwardPlace: (name: string, choice: PortChoice) =>
-      get<ForwardTargetBody>(portPath(name, '/forward-place', choice)).catch(
+      connect(
+        httpRequestFor('POST /v1/units/{name}/runs', { name: unit, query: { machine }, signal }),
+      ),
+    connectLocalRun: (signal?: AbortSignal) =>
+      connect(httpRequestFor('POST /v1/local/runs', { signal })),
+    forwardPlace: (name: string, { machine, port }: PortChoice) =>
+      call('GET /v1/units/{name}/forward-place', { name, query: { machine, port } }).catch(
         explainMissingRoute('port-forward'),
       ),
     /** Returns a channel for `forwardSocket`. The unit has accepted the connection by then. */
-    connectPort: (name: string, choice: PortChoice, signal?: AbortSignal) =>
-      connect(portPath(name, '/connections', choice), signal),
+    connectPort: (name: string, { machine, port }: PortChoice, signal?: AbortSignal) =>
+      connect(
+        httpRequestFor('POST /v1/units/{name}/connections', {
+          name,
+          query: { machine, port },
+          signal,
+        }),
+      ),
     connectLocalPort: ({ unit, port }: { unit: string; port: number }, signal?: AbortSignal) =>
-      upgrade(`/v1/local/connections?unit=${encodeURIComponent(unit)}&port=${port}`, signal),
+      upgrade(httpRequestFor('POST /v1/local/connections', { query: { unit, port }, signal })),
     stopRuns: (name: string, machine?: string) =>
-      stop<ExecsStoppedBody>(unitPath(name, '/runs', machine), stopMs + timeoutMs),
-    stopLocalRuns: async (unit: string, signal: AbortSignal) => {
-      const path = `/v1/local/runs?unit=${encodeURIComponent(unit)}`;
-      return (await stop<{ readonly units: readonly string[] }>(path, stopMs, signal)).units;
-    },
+      stop('DELETE /v1/units/{name}/runs', stopMs + timeoutMs, { name, query: { machine } }),
+    stopLocalRuns: async (unit: string, signal: AbortSignal) =>
+      (await stop('DELETE /v1/local/runs', stopMs, { query: { unit }, signal })).units,
   };
 }

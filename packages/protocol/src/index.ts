@@ -27,6 +27,13 @@ import type * as updates from './schemas/update-schemas.ts';
 import type * as use from './schemas/use-schemas.ts';
 import type * as wait from './schemas/wait-line.ts';
 
+export type {
+  ApiEndpoint,
+  JsonEndpoint,
+  PathParameterOf,
+  RequestOf,
+  ResponseOf,
+} from './endpoint-types.ts';
 export { eventFields, eventTypes } from './schemas/event.ts';
 export type {
   EventBody,

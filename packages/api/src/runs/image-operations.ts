@@ -108,7 +108,7 @@ async function readLogins({ units }: ApiContext, { unit, file }: ImageQuery) {
 async function describeOn(
   context: ApiContext,
   machine: string,
-  query: ImageQuery,
+  query: Required<ImageQuery>,
   signal: AbortSignal,
 ) {
   if (machine === context.self.machineId) return describeHere(context, query, signal);
