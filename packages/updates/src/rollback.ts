@@ -49,7 +49,11 @@ export class Rollback {
     return status?.frozenAt === frozenAt && status.cause !== undefined;
   }
 
-  /** Prepares an installation, and returns the words that have to precede its command. */
+  /**
+   * Prepares an installation, and returns a prefix for its command line. Like `sudo`, the prefix is
+   * a program that runs the remaining arguments: it first saves the old files and starts the guard.
+   * The prefix is empty if this update needs no way back.
+   */
   async prepare({ rollback, frozenAt }: PackageUpdates): Promise<readonly string[]> {
     const { undo, otherServers, stickyUnits } = this.#options;
     const status = await this.#status();
@@ -114,18 +118,46 @@ export class Rollback {
   }
 }
 
+/**
+ * Whether the files from before an update may be discarded. They are the only way back, so they stay
+ * for as long as anything may still ask for them. The first row that matches applies. A freeze is
+ * one round of updates, and `frozenAt` identifies it.
+ *
+ * | state                       | condition                                            | files   |
+ * | --------------------------- | ---------------------------------------------------- | ------- |
+ * | installing, undoing, undone |                                                      | keep    |
+ * | rebooted                    | the cluster is still at this freeze                  | keep    |
+ * |                             | otherwise                                            | discard |
+ * | kept, unprotected           | the updated system has failed to boot                | keep    |
+ * |                             | the cluster has no record of updates                 | discard |
+ * |                             | the cluster is at an earlier freeze                  | keep    |
+ * |                             | the cluster is at a later freeze                     | discard |
+ * |                             | the leader has recorded an undo for this machine     | keep    |
+ * |                             | rollback is on, and the update is still being tested | keep    |
+ * |                             | otherwise                                            | discard |
+ */
 function isObsolete(
   { state, cause, frozenAt }: UndoStatus,
   updates: PackageUpdates | undefined,
   machine: string,
 ): boolean {
+  // The installation or undo is under way, or still needs its reboot.
   if (state === 'installing' || state === 'undoing' || state === 'undone') return false;
-  const isCurrent = updates?.frozenAt === frozenAt;
-  if (state === 'rebooted') return !isCurrent;
+
+  // The undo is complete. Its status stays so that this freeze is still reported as failed.
+  if (state === 'rebooted') return updates?.frozenAt !== frozenAt;
+
+  // The kept kernel may be the only one that boots.
+  if (cause === 'boot-failed') return false;
+
+  if (updates === undefined) return true;
   // An earlier freeze comes from a restored backup, and says nothing about this update.
-  if (cause === 'boot-failed' || (updates?.frozenAt ?? frozenAt) < frozenAt) return false;
-  if (isCurrent && undoOf(updates, machine) !== undefined) return false;
-  const isUnproven =
-    updates?.canary?.machine === machine || updates?.begun.includes(machine) === true;
-  return !isCurrent || !isUnproven || updates.rollback !== true;
+  if (updates.frozenAt < frozenAt) return false;
+  if (updates.frozenAt !== frozenAt) return true;
+
+  if (undoOf(updates, machine) !== undefined) return false;
+
+  const isBeingTested = updates.canary?.machine === machine || updates.begun.includes(machine);
+  const mayBeUndone = updates.rollback === true && isBeingTested;
+  return !mayBeUndone;
 }

@@ -80,35 +80,100 @@ sub reboot {
   reboot_at_once();
 }
 
-# Returns end, reboot or wait. A fault is overdue when it has lasted for the guard's whole patience.
+# Does what the state of the update calls for, and returns what the guard does next: end, reboot or
+# wait. $fault is the result of own_fault, and is overdue once it has lasted for $PATIENCE seconds.
+# The first row that matches applies. "Contact" means that musterd reaches etcd.
+#
+#   phase                 condition                              action                  result
+#   --------------------  -------------------------------------  ----------------------  ------
+#   none, unprotected                                                                    end
+#
+#   installing, undoing   the undo succeeds, and no contact      undo                    reboot
+#                         otherwise                              undo                    wait
+#
+#   kept                  no fault is overdue                                            wait
+#                         an earlier undo was refused                                    wait
+#                         the undo succeeds                      undo                    reboot
+#                         it is refused, and GRUB can go back
+#                         to another kernel                      record the refusal      reboot
+#                         otherwise                              record the refusal      wait
+#
+#   undone                the machine has rebooted since         remove the kept files   end
+#                         a fault is overdue                                             reboot
+#                         the leader has ordered the undo                                wait
+#                         contact                                                        wait
+#                         otherwise                                                      reboot
 sub guard_step {
   my ($fault, $is_overdue) = @_;
   my $lock = lock_state();
   my $state = load('state');
-  my $phase = $state->{phase} // return 'end';
-  return 'end' if $phase eq 'unprotected';
+  my $phase = $state->{phase};
+
+  return 'end' if !defined $phase || $phase eq 'unprotected';
+
   my $has_rebooted = $state->{boot} ne boot_id();
-  if ($phase eq 'undone') {
-    remove_boot_entry();
-    # While the leader can be reached, it decides when the cluster can spare this machine.
-    return $is_overdue || ($state->{cause} ne 'ordered' && !has_contact()) ? 'reboot' : 'wait' unless $has_rebooted;
+  return step_when_undone($state, $has_rebooted, $is_overdue) if $phase eq 'undone';
+  return step_when_interrupted() if $phase ne 'kept';
+
+  record_sticky_run($state);
+  accept_updated_boot() if $has_rebooted && !$fault;
+  return step_when_kept($state, $fault, $is_overdue);
+}
+
+# An installation or an undo that was still running would hold the lock, so this one was interrupted.
+sub step_when_interrupted {
+  return 'wait' unless undo('interrupted');
+  return has_contact() ? 'wait' : 'reboot';
+}
+
+sub step_when_kept {
+  my ($state, $fault, $is_overdue) = @_;
+  return 'wait' unless $is_overdue;
+
+  # A cause in this phase means that an undo was refused. The machine is left to whoever repairs it.
+  return 'wait' if $state->{cause};
+
+  return 'reboot' if undo($fault);
+
+  # The undo was refused. The old kernel may still bring the machine back, and does no harm to data.
+  my $can_boot_old_kernel = owns_boot_entry() && $KERNEL ne $state->{kernel};
+  return $can_boot_old_kernel ? 'reboot' : 'wait';
+}
+
+# The old files are back, but the new programs keep running until the next boot. The leader normally
+# schedules that reboot, because it knows when the cluster can spare this machine. The guard reboots
+# by itself only if it cannot expect that order.
+sub step_when_undone {
+  my ($state, $has_rebooted, $is_overdue) = @_;
+  remove_boot_entry();
+
+  if ($has_rebooted) {
     remove_tree($TREE, "$HOME/reserve");
     return 'end';
   }
-  # An installation or an undo that still ran would hold the lock.
-  return undo('interrupted') && !has_contact() ? 'reboot' : 'wait' if $phase ne 'kept';
-  if (!$state->{sticky_ran} && (my $unit = sticky_unit_that_ran())) {
-    update_state(sticky_ran => $unit);
-  }
-  if ($has_rebooted && !$fault && owns_boot_entry() && !is_rescue_boot()) {
-    remove_boot_entry();
-    print "the updated system has booted, and is GRUB's default now\n";
-  }
-  # After a refusal the machine is left to the person who repairs it.
-  return 'wait' if !$is_overdue || $state->{cause};
-  return 'reboot' if undo($fault);
-  # The old kernel may bring the machine back, and does no harm to data.
-  return owns_boot_entry() && $KERNEL ne $state->{kernel} ? 'reboot' : 'wait';
+
+  return 'reboot' if $is_overdue;
+  return 'wait' if $state->{cause} eq 'ordered';
+  return has_contact() ? 'wait' : 'reboot';
+}
+
+# A sticky unit that has run its new program forbids an undo. This is stored, because the unit may
+# have stopped again by the time of the undo.
+sub record_sticky_run {
+  my ($state) = @_;
+  return if $state->{sticky_ran};
+
+  my $unit = sticky_unit_that_ran();
+  update_state(sticky_ran => $unit) if $unit;
+}
+
+# Removes the entry that would make the next boot undo the update, unless that entry has started
+# the old kernel for this boot.
+sub accept_updated_boot {
+  return if !owns_boot_entry() || is_rescue_boot();
+
+  remove_boot_entry();
+  print "the updated system has booted, and is GRUB's default now\n";
 }
 
 sub guard {

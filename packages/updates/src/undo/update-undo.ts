@@ -61,7 +61,7 @@ interface Protection {
 export interface UpdateUndo {
   ability(): Promise<Ability>;
   /**
-   * Returns the words to put before the command that installs. They keep the old files and start the
+   * Returns a prefix for the command line that installs. It keeps the old files and starts the
    * guard. If that is impossible, the command still runs, and the state is `unprotected`.
    */
   protect(protection: Protection): Promise<string[]>;
