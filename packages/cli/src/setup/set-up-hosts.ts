@@ -24,7 +24,7 @@ import {
 import type { StepReporter } from './host-steps.ts';
 import type { InstallationFiles } from './installation-files.ts';
 import { checkNetwork, machinesAt, readNetwork } from './network.ts';
-import type { Network } from './network.ts';
+import type { Network, PlannedHost } from './network.ts';
 import { basePackages, chooseFirstServer, planHosts, refuse } from './plan.ts';
 import type { ClusterFacts, HostPlan, SetupWishes } from './plan.ts';
 import { probeHost } from './probe.ts';
@@ -56,6 +56,16 @@ export interface Setup extends Network {
   readonly step: StepReporter;
   readonly settingChanges: readonly SettingChange[];
 }
+
+interface CheckedNetwork {
+  /** The address of the first server in the cluster. */
+  readonly address: string;
+  /** False if the hosts can join, but a port that units or visitors need is closed. */
+  readonly isNetworkOpen: boolean;
+}
+
+/** A host, and the commands that add the rules which its ufw lacks. */
+type MissingUfwRules = PlannedHost & { readonly commands: readonly string[] };
 
 /** Probes all hosts, shows the plan, and carries it out. An interrupted run can safely be repeated. */
 export async function setUpHosts(
@@ -203,44 +213,91 @@ async function clusterFacts(
   }
 }
 
-/** The network is checked before any change, except where the check needs new rules in ufw. */
-export async function confirmPlanAndOpenNetwork(setup: Setup) {
-  const { context, options, source, hosts, cluster, candidates, step } = setup;
-  const { terminal } = context;
-  const check = async (headline?: string) => {
-    const { address, problems, warnings } = await checkNetwork(setup);
-    if (problems.length > 0) refuse(problems.map(escapeControls), headline);
-    warn(context, warnings);
-    return { address, isNetworkOpen: warnings.length === 0 };
-  };
-  const machines = candidates.flatMap((candidate) => machinesAt(setup, candidate));
-  const rules = hosts
+/**
+ * Shows the plan, has the user confirm it, and makes sure that the hosts reach each other.
+ *
+ * The network is checked once, and as early as possible, so that a failure leaves the hosts
+ * unchanged. When that is depends on ufw, whose missing rules would make the check fail:
+ *
+ * - No rule is missing: check, show the plan, confirm.
+ * - The user declines the rules: show the plan, check, confirm.
+ * - The user accepts the rules: show the plan, confirm, add the rules, check.
+ */
+export async function confirmPlanAndOpenNetwork(setup: Setup): Promise<CheckedNetwork> {
+  const rules = missingUfwRules(setup);
+
+  if (rules.length === 0) {
+    const network = await checkNetworkWithPresentRules(setup);
+    printPlan(setup, network.address, rules);
+    await confirmChanges(setup);
+    return network;
+  }
+
+  // The check chooses the address, so the plan can only name the candidates.
+  printPlan(setup, setup.candidates.join(' or '), rules);
+
+  if (!(await wantsUfwRules(setup))) {
+    warn(setup.context, ['ufw stays as it is: add these rules yourself, or run setup with --ufw']);
+    const network = await checkNetworkWithPresentRules(setup);
+    await confirmChanges(setup);
+    return network;
+  }
+
+  await confirmChanges(setup);
+  return addUfwRulesAndCheckNetwork(setup, rules);
+}
+
+/** The rules admit the machines at every candidate address, because none has been chosen yet. */
+function missingUfwRules(setup: Setup): MissingUfwRules[] {
+  const machines = setup.candidates.flatMap((candidate) => machinesAt(setup, candidate));
+  return setup.hosts
     .map((plan) => ({ ...plan, commands: missingUfwCommands(plan, machines) }))
     .filter(({ commands }) => commands.length > 0);
-  let checked = rules.length === 0 ? await check() : null;
-  terminal.print(planLines(setup, checked?.address ?? candidates.join(' or ')).join('\n'));
+}
+
+function printPlan(setup: Setup, address: string, rules: readonly MissingUfwRules[]): void {
+  const { context, hosts, cluster, newPackages } = setup;
+  context.terminal.print(planLines(setup, address).join('\n'));
   for (const { shown, commands } of rules)
-    terminal.print([`ufw on ${shown} needs these rules:`, ...commands].join('\n  '));
-  warn(context, planWarnings(hosts, cluster, setup.newPackages));
-  if (checked === null && !(await wantsUfwRules(setup))) {
-    warn(context, ['ufw stays as it is: add these rules yourself, or run setup with --ufw']);
-    checked = await check();
-  }
-  if (setup.settingChanges.length > 0 || hosts.some((host) => changesOf(host, source).length > 0))
-    await confirm(terminal, options, 'Make these changes?');
-  if (checked !== null) {
-    const lacksRule = hosts.some((host) => proxyPortsWithoutRule(host).length > 0);
-    return { ...checked, isNetworkOpen: checked.isNetworkOpen && !lacksRule };
-  }
-  for (const { host } of rules) step(host, 'adding the rules to ufw');
+    context.terminal.print([`ufw on ${shown} needs these rules:`, ...commands].join('\n  '));
+  warn(context, planWarnings(hosts, cluster, newPackages));
+}
+
+async function confirmChanges(setup: Setup): Promise<void> {
+  const { context, options, source, hosts, settingChanges } = setup;
+  if (settingChanges.length > 0 || hosts.some((host) => changesOf(host, source).length > 0))
+    await confirm(context.terminal, options, 'Make these changes?');
+}
+
+async function checkNetworkWithPresentRules(setup: Setup): Promise<CheckedNetwork> {
+  const { address, isNetworkOpen } = await checkNetworkOrRefuse(setup);
+  const lacksProxyRule = setup.hosts.some((host) => proxyPortsWithoutRule(host).length > 0);
+  return { address, isNetworkOpen: isNetworkOpen && !lacksProxyRule };
+}
+
+async function addUfwRulesAndCheckNetwork(
+  setup: Setup,
+  rules: readonly MissingUfwRules[],
+): Promise<CheckedNetwork> {
+  for (const { host } of rules) setup.step(host, 'adding the rules to ufw');
   await Promise.all(rules.map(({ host, commands }) => runUfw(host, commands)));
-  checked = await check('nothing was changed but the rules of ufw');
+
+  const network = await checkNetworkOrRefuse(setup, 'nothing was changed but the rules of ufw');
+
   // Only now is it known which of the admitted addresses the cluster uses.
-  const chosen = machinesAt(setup, checked.address);
+  const chosen = machinesAt(setup, network.address);
   await Promise.all(
     rules.map((plan) => runUfw(plan.host, surplusUfwDeletions(plan, plan.commands, chosen))),
   );
-  return checked;
+  return network;
+}
+
+async function checkNetworkOrRefuse(setup: Setup, headline?: string): Promise<CheckedNetwork> {
+  const { address, problems, warnings } = await checkNetwork(setup);
+  if (problems.length > 0) refuse(problems.map(escapeControls), headline);
+
+  warn(setup.context, warnings);
+  return { address, isNetworkOpen: warnings.length === 0 };
 }
 
 /** `--yes` is not enough, because ports may be closed on purpose. */
