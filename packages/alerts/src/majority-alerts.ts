@@ -100,7 +100,12 @@ export class MajorityAlerts {
     await this.#file.catchUp();
   }
 
-  /** The leader reports the failed update. If the majority is really lost, the alert begins again. */
+  /**
+   * Drops an unsent alert about a lost majority if an OS update had cut this server off. From here
+   * that looked like an outage of the other servers, but they were probably well, and the leader
+   * sends its own alert about the failed update. Dropping it hides no real outage: if etcd still has
+   * no majority, the following passes notice that and raise a new alert.
+   */
   async #dropAlertCausedByUpdate(): Promise<void> {
     const { unsent } = this.#saved;
     if (unsent.at(-1)?.state === 'began' && (await this.#options.wasCutOffByUpdate()))

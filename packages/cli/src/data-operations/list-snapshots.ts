@@ -68,7 +68,9 @@ async function readInHelper(
   const cluster = clientCluster(context, timeout);
   const name = `data-list-${unit.replace('@', ':')}`;
   const state = { ...initialState({ kind: 'restore', unit, to, units: [] }, Date.now()), source };
-  // This refuses to replace a unit of the user.
+
+  // The write below replaces any unit of this name. This call is made only for its check: it throws
+  // if such a unit exists and is not a helper that an earlier musterctl has left behind.
   await readClientOperation(cluster, state, name);
   const file = clientHelperFile(state, project ?? undefined);
   const revision = await cluster.writeUnits([

@@ -87,7 +87,11 @@ export interface Machine {
   readonly version: string;
   /** The CPU architecture in systemd's spelling, such as `x86-64`. Absent with an older musterd. */
   readonly architecture?: string | undefined;
-  /** The machine is or was a replica, and had too little disk space for a bundle. */
+  /**
+   * The machine has run out of disk space while it stored a bundle (the files that units bring) as
+   * one of the cluster's bundle replicas. The flag stays until all missing bundles would fit, even
+   * if the machine has stopped being a replica in the meantime.
+   */
   readonly lacksRoomForTrees?: true | undefined;
   /** The version of podman on the machine. Absent if podman is missing or has no Quadlet. */
   readonly podman?: string | undefined;

@@ -29,7 +29,8 @@ export function buildHostNameTable(addresses: Iterable<Address>): NameEntry[] {
     if (group !== null) add(group, { name: group, isGroup: true, address });
   }
   return [...byName.keys()].sort().flatMap((key) => {
-    // `web.service` takes the name from the instances of `web@.service`.
+    // The unit `web.service` and the template `web@.service` have the same DNS name. If both exist,
+    // that name resolves to `web.service` alone, and the instances keep only their own names.
     const owners = prefer(byName.get(key) ?? [], ({ isGroup }) => !isGroup);
     return prefer(owners, ({ address }) => address.isUp).sort(byCopy);
   });

@@ -70,7 +70,12 @@ export function featuresOfUnitFile(
   });
 }
 
-/** Returns the options that need a feature whatever their value, in a file as its user wrote it. */
+/**
+ * Returns the options in a unit file that an older musterd would ignore, each with the feature that
+ * it needs. The client uses this before it sends the file, so `text` need not be normalised. It only
+ * searches for the names in the rows with `options`. The rows with `describe` depend on a value or
+ * on the parsed file, and only `featuresOfUnitFile` evaluates them.
+ */
 export function versionedOptionsIn(text: string): { feature: VersionedFeature; option: string }[] {
   return optionVersions.flatMap(({ feature, ...row }) => {
     const option = 'options' in row && findOption(text, row.options);

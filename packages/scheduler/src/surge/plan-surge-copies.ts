@@ -115,7 +115,8 @@ function isObsolete(input: SurgeInput, surge: string): boolean {
   // An unhealthy instance is as good as an unhealthy surge copy.
   const isReplaced = instancesOf(model, templateOrName(name))
     .flatMap((instance) => [...(addresses.get(instance)?.values() ?? [])])
-    // An instance on standby has another version than a copy that gets the requests.
+    // While the surge copy gets the requests, an instance on standby cannot replace it. It runs a
+    // different version, so destroying the copy would switch the route to that version.
     .filter(({ isStandby }) => isStandby !== true || !isSurgeCopyServing(model.snapshot, name))
     .some(({ unit: instance, machine, isUp, isFailing }) =>
       isUp ? isRunning(model, instance, machine) : isFailing === true && !isHealthy,
