@@ -583,7 +583,7 @@ export {
   makeInstanceCounter,
   splitHandoverStep,
   handoverWorkload,
-  handoverStepBudget,
+  computeHandoverDowntime,
 } from './projects/handovers.ts';
 export {
   dueUnitWrites,

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { Agent, AddressRecordWatcher } from '@muster/agent';
 import { linkSignals } from '@muster/core';
 import type { Log } from '@muster/core';
-import { openStorageProbe, openUnitDataHost, StartMarkers } from '@muster/data/machine';
+import { openStorageProbe, openUnitDataHost, BackedUpUnitStartMarkers } from '@muster/data/machine';
 import type { Config } from '@muster/host';
 import { openNumberMapFile, writeFileAtomically } from '@muster/host';
 import {
@@ -87,7 +87,7 @@ function assembleAgent(
   const prober = new UnitHealthProber({ ...local, address, clock, log });
   const { offlineStart, keptFiles } = offline;
   const storage = openStorageProbe(log);
-  const emptyStarts = { markers: new StartMarkers(), storage, openView, clock, log };
+  const emptyStarts = { markers: new BackedUpUnitStartMarkers(), storage, openView, clock, log };
   const agent = new Agent({
     containers,
     unitHost: openBundleMountHost(context),

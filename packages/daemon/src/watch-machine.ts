@@ -9,7 +9,7 @@ import {
   readHaproxyVersion,
 } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
-import { BackupSupervisor, listDiskImages, StartMarkers } from '@muster/data/machine';
+import { BackupSupervisor, listDiskImages, BackedUpUnitStartMarkers } from '@muster/data/machine';
 import { watchUfw } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
@@ -97,7 +97,7 @@ async function publishDiskUse(running: DaemonContext['running'], update: Machine
   if (running.config.agent.manager !== 'system') return;
   const diskImages = listDiskImages();
   if (!isDeepStrictEqual(diskImages, running.machine.diskImages)) update({ diskImages });
-  const uncheckedStarts = new StartMarkers().listUnchecked();
+  const uncheckedStarts = new BackedUpUnitStartMarkers().listUnchecked();
   if (!isDeepStrictEqual(uncheckedStarts, running.machine.uncheckedStarts))
     update({ uncheckedStarts });
 }

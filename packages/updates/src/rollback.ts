@@ -1,6 +1,6 @@
 import { undoOf } from '@muster/core';
 import type { ClockAndLog, PackageReport, PackageUpdates, UndoReport } from '@muster/core';
-import { describeRefusal, withUndoStatus } from './undo-report.ts';
+import { describeUndoRefusal, withUndoStatus } from './undo-report.ts';
 import type { UndoStatus, UpdateUndo } from './undo/update-undo.ts';
 
 type Protection = Parameters<UpdateUndo['protect']>[0];
@@ -110,7 +110,7 @@ export class Rollback {
     const { refusal, bootsOnce } = await undo.ability();
     const report: UndoReport = {
       state: 'none',
-      ...(refusal && { refusal: describeRefusal(refusal) }),
+      ...(refusal && { refusal: describeUndoRefusal(refusal) }),
       ...(bootsOnce && { bootsOnce }),
     };
     this.#ability = { report, frozenAt, at };

@@ -23,7 +23,7 @@ const refusals: Record<UndoRefusal['code'], string> = {
   'unknown-boot-loader': 'its boot loader might not find the old kernel',
 };
 
-export function describeRefusal({ code, detail }: UndoRefusal): string {
+export function describeUndoRefusal({ code, detail }: UndoRefusal): string {
   return `${refusals[code] ?? code}${detail ? ` (${toShortLine(detail)})` : ''}`;
 }
 
@@ -34,7 +34,7 @@ export function withUndoStatus(report: PackageReport, status: UndoStatus): Packa
   const undo: UndoReport = {
     state: state === 'unprotected' ? 'none' : state,
     ...(cause && { cause: causes[cause] ?? cause }),
-    ...(refusal && { refusal: describeRefusal(refusal) }),
+    ...(refusal && { refusal: describeUndoRefusal(refusal) }),
   };
   if (state === 'kept' && cause === 'boot-failed')
     return { ...report, state: 'failed', undo, error: 'the new system does not boot' };

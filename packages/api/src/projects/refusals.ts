@@ -3,7 +3,7 @@ import {
   describeUnitOwner,
   dueUnitWrites,
   firstFewSentences,
-  handoverStepBudget,
+  computeHandoverDowntime,
   makeInstanceCounter,
   machinesTooOldFor,
   misspeltOptionWarnings,
@@ -194,7 +194,9 @@ function beyondBudget(
   const sizeOf = makeInstanceCounter(snapshot, content);
   const phrases = handovers
     .flatMap(({ steps }) => steps)
-    .map((step) => describeBudgetExcess(step, handoverStepBudget(snapshot, content, step, sizeOf)));
+    .map((step) =>
+      describeBudgetExcess(step, computeHandoverDowntime(snapshot, content, step, sizeOf)),
+    );
   return phrases.find((phrase) => phrase !== null) ?? null;
 }
 

@@ -7,7 +7,8 @@ import { readSecret, readSecretUrl } from '../args/read-secret.ts';
 import { readResticEnv } from '../backups/read-restic-env.ts';
 import type { ResticEnv } from '../backups/read-restic-env.ts';
 
-export interface SettingsOptions {
+/** The flags of `musterctl setup` that choose settings of the cluster, as the user gave them. */
+export interface SetupSettingFlags {
   readonly certificates?: string;
   readonly acmeRoot?: string;
   readonly backup?: string;
@@ -28,7 +29,7 @@ export interface WantedSettings {
   readonly extendsEncryption?: true;
 }
 
-export function settingsOptions(): Option[] {
+export function setupSettingFlags(): Option[] {
   return [
     new Option(
       '--certificates <ca>',
@@ -47,7 +48,7 @@ export function settingsOptions(): Option[] {
 }
 
 /** Reads and checks the files before any host is contacted. @throws {UsageError} */
-export async function readWantedSettings(options: SettingsOptions): Promise<WantedSettings> {
+export async function readWantedSettings(options: SetupSettingFlags): Promise<WantedSettings> {
   const {
     certificates: authority,
     acmeRoot,

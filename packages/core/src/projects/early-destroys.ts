@@ -12,10 +12,10 @@ import {
   describeBudgetExcess,
   makeInstanceCounter,
   handoversOf,
-  handoverStepBudget,
+  computeHandoverDowntime,
   handoverWorkload,
 } from './handovers.ts';
-import type { HandoverStepBudget } from './handovers.ts';
+import type { HandoverDowntime } from './handovers.ts';
 import { renamedUnitsOf } from './renamed-units.ts';
 import type { RolloutScope } from './rollout-scope.ts';
 import { reportedUnitProgress, renamedUnitPreparation, unitProgress } from './unit-progress.ts';
@@ -262,10 +262,10 @@ class Decision implements EarlyDestroyPlan {
     return [...this.going, ...ending].filter(isSibling).length < Math.max(1, allowed);
   }
 
-  #budgetOf(step: HandoverStep): HandoverStepBudget {
+  #budgetOf(step: HandoverStep): HandoverDowntime {
     const wanted = { units: this.#revision.units, files: this.#snapshot.files };
     this.#sizeOf ??= makeInstanceCounter(this.#snapshot, wanted);
-    return handoverStepBudget(this.#snapshot, wanted, step, this.#sizeOf);
+    return computeHandoverDowntime(this.#snapshot, wanted, step, this.#sizeOf);
   }
 
   #end(names: readonly string[]): void {
@@ -294,7 +294,7 @@ class Decision implements EarlyDestroyPlan {
 
 /** Says why a step has to wait while these units are down, or null if it need not. */
 function budgetBlocker(
-  { cost, allowed }: HandoverStepBudget,
+  { cost, allowed }: HandoverDowntime,
   down: readonly string[],
 ): string | null {
   if ((down.length + 1) * Math.max(1, cost) <= Math.max(1, allowed)) return null;
@@ -304,7 +304,7 @@ function budgetBlocker(
 /** Says why a step would leave too few instances up, or null if it would not. */
 function capacityBlocker(
   { starts: [first = ''] }: HandoverStep,
-  { cost, allowed }: HandoverStepBudget,
+  { cost, allowed }: HandoverDowntime,
   { size, up, oldDown }: Capacity,
 ): string | null {
   const needed = size - up + cost;

@@ -85,20 +85,23 @@ export function handoverWorkload(
 }
 
 /** The downtime that a handover step causes, and what `MaxUnavailable=` allows. */
-export interface HandoverStepBudget {
+export interface HandoverDowntime {
   /** How many copies of one template or unit stop serving. */
   readonly cost: number;
   /** How many copies may be down. As in a rolling update, the new unit files decide that. */
   readonly allowed: number;
 }
 
-/** Computes a step's downtime budget. `wanted` has the units of the revision and their files. */
-export function handoverStepBudget(
+/**
+ * Computes how many copies a step takes down, and how many it may.
+ * @param wanted - the units of the revision and their files
+ */
+export function computeHandoverDowntime(
   snapshot: Pick<ClusterSnapshot, 'states' | 'units' | 'files'>,
   wanted: Pick<ProjectRevision, 'units'> & Pick<ClusterSnapshot, 'files'>,
   { ends, starts }: HandoverStep,
   sizeOf: (unit: string) => number,
-): HandoverStepBudget {
+): HandoverDowntime {
   const serving = (name: string): unknown[] =>
     [...(snapshot.states.get(name)?.values() ?? [])].filter(isServing);
   const groups = [...groupBy(ends, templateOrName).values()];
@@ -136,7 +139,7 @@ export function makeInstanceCounter(
 /** Explains why a step exceeds `MaxUnavailable=` on its own, so waiting cannot help, or null. */
 export function describeBudgetExcess(
   { ends, starts }: HandoverStep,
-  { cost, allowed }: HandoverStepBudget,
+  { cost, allowed }: HandoverDowntime,
 ): string | null {
   if (cost <= allowed) return null;
   const what = cost === 1 ? ends[0] : `${cost} copies of ${templateOrName(ends[0] ?? '')} at once`;

@@ -3,4 +3,4 @@ export { BackupSupervisor } from './backup-supervisor.ts';
 export { listDiskImages, measureDiskImage } from './disk-images.ts';
 export { openUnitDataHost } from './unit-data-host.ts';
 export { openStorageProbe } from './ask-storage.ts';
-export { StartMarkers } from './start-markers.ts';
+export { BackedUpUnitStartMarkers } from './start-markers.ts';

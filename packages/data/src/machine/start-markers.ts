@@ -29,7 +29,7 @@ interface DataDirectory {
  * - `UNIT.unchecked` says that it has started empty without an answer of the storage. It contains
  *   the latest answer.
  */
-export class StartMarkers implements StartMarkerStore {
+export class BackedUpUnitStartMarkers implements StartMarkerStore {
   readonly #directory: string;
 
   constructor(directory = '/var/lib/.muster-started') {

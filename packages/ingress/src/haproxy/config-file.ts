@@ -13,7 +13,7 @@ import {
   droppedPostLines,
   hasPostBackend,
   postRoutingLines,
-  postServerLines,
+  postRequestBackendLines,
 } from './post-reuse.ts';
 import {
   hasReuseBackend,
@@ -459,7 +459,7 @@ function backends(served: ProxyVirtualHost, context: BackendContext, directives 
     const servers = reuseServerLines(name, digest(name), context.runtime);
     const gets = section(`backend ${reuseBackendOf(name)}`, [...rules, ...servers, directives]);
     if (!hasPostBackend(route, directives)) return [main, gets];
-    const postServers = postServerLines(name, digest(name), context.runtime);
+    const postServers = postRequestBackendLines(name, digest(name), context.runtime);
     const posts = section(`backend ${postBackendOf(name)}`, [...rules, ...postServers, directives]);
     return [main, gets, posts];
   });

@@ -74,11 +74,12 @@ export function postRoutingLines(
 }
 
 /**
+ * Returns the lines of the backend for POST and other requests that must not arrive twice.
  * The first attempt goes to a slot. The only retry goes to the main backend if no connection was
  * established, and otherwise gets a 502.
  * @param id - identifies the route in the name of a variable
  */
-export function postServerLines(main: string, id: string, runtime: string): string[] {
+export function postRequestBackendLines(main: string, id: string, runtime: string): string[] {
   return [
     'http-request set-var(txn.sent) str(0)',
     // With this delay, a connection is closed before a program's idle timeout of 2 s can hit it.

@@ -17,13 +17,13 @@ import { givenPackage, ownPackage } from '../../setup/installation-files.ts';
 import { restoreCluster } from '../../setup/restore-cluster.ts';
 import { setUpHosts } from '../../setup/set-up-hosts.ts';
 import type { SetupOptions } from '../../setup/set-up-hosts.ts';
-import { readWantedSettings, settingsOptions } from '../../setup/settings-options.ts';
-import type { SettingsOptions } from '../../setup/settings-options.ts';
+import { readWantedSettings, setupSettingFlags } from '../../setup/settings-options.ts';
+import type { SetupSettingFlags } from '../../setup/settings-options.ts';
 import { HostError, SshHost } from '../../setup/ssh-host.ts';
 import { parseClusterName } from '../access/login.ts';
 
 type Options = Omit<SetupOptions, 'install' | 'settings'> &
-  SettingsOptions &
+  SetupSettingFlags &
   TrialOptions & {
     readonly install?: string[];
     readonly package?: string;
@@ -49,7 +49,7 @@ export function defineSetupVerb(verb: Command, context: CommandContext): void {
     .option('--package <file>', "install this .deb of muster, not this musterctl's version")
     .option('--debian-etcd', 'on Debian 13, take its older etcd if no mirror has the pinned one')
     .option('--ufw', 'add the rules that hosts with ufw need, without asking');
-  const settings = settingsOptions();
+  const settings = setupSettingFlags();
   const restore = new Option(
     '--restore <file>',
     'bring back the cluster and its data from the storage that this restic.env names',

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import type { StorageAnswer } from '@muster/agent';
 import type { Assignment, AwaitedData } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import { StartMarkers } from '@muster/data/machine';
+import { BackedUpUnitStartMarkers } from '@muster/data/machine';
 import { noOpTask } from '../../../../agent/src/decide/unit-task.ts';
 import { EmptyStartGuard } from '../../../../agent/src/prepare/empty-start-guard.ts';
 import { silentLog } from '../../../../registry/src/fake-registry.ts';
@@ -15,7 +15,7 @@ const unit = 'db.service';
 class GuardedMachine {
   readonly root = mkdtempSync(`${tmpdir()}/empty-starts-`);
   readonly clock = new VirtualClock();
-  readonly markers = new StartMarkers(`${this.root}/markers`);
+  readonly markers = new BackedUpUnitStartMarkers(`${this.root}/markers`);
   readonly stop = new AbortController();
   answer: StorageAnswer = 'snapshots';
   isBackupKnown = false;
