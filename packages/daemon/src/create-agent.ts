@@ -6,6 +6,7 @@ import type { Log } from '@muster/core';
 import { openStorageProbe, openUnitDataHost, BackedUpUnitStartMarkers } from '@muster/data/machine';
 import type { Config } from '@muster/host';
 import { openNumberMapFile, writeFileAtomically } from '@muster/host';
+import type { IsolationController, TunnelController } from '@muster/network';
 import {
   createCredentialController,
   createConfinementCheck,
@@ -13,7 +14,6 @@ import {
   UnitHealthProber,
   openBundleMountHost,
 } from '@muster/provision';
-import type { IsolationController, TunnelController } from '@muster/provision';
 import type { MachineSelfReport } from '@muster/registry';
 import { FileCheckpointStore, openSystemd, Podman } from '@muster/systemd';
 import { OutageLog } from '@muster/telemetry';

@@ -2,8 +2,9 @@ import { join } from 'node:path';
 import { checkConfinedUnit, resolveUnitBundlePaths } from '@muster/agent';
 import { NotFoundError } from '@muster/core';
 import { bundlesNamedIn } from '@muster/core/files';
+import type { IsolationController } from '@muster/network';
 import { createConfinementCheck, openBundleMountHost } from '@muster/provision';
-import type { IsolationController, BundleService } from '@muster/provision';
+import type { BundleService } from '@muster/provision';
 import { LocalExecRunner, matchesUnitFileHash, Podman } from '@muster/systemd';
 import type { DaemonContext } from './daemon-context.ts';
 

@@ -1,5 +1,5 @@
 import { createCertificateController } from '@muster/ingress';
-import { leadEncryption } from '@muster/provision';
+import { leadEncryption } from '@muster/network';
 import { Scheduler } from '@muster/scheduler';
 import type { ApiComponents } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';

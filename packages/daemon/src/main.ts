@@ -12,7 +12,8 @@ import {
   EtcdIdentityFile,
 } from '@muster/host';
 import type { Config, DaemonFlags, InstanceLock } from '@muster/host';
-import { openTunnelHost, removeNamesFromHostsFiles } from '@muster/provision';
+import { openTunnelHost } from '@muster/network';
+import { removeNamesFromHostsFiles } from '@muster/provision';
 import { runSetupProcess } from '@muster/membership';
 import { defaultUnitDirectory } from '@muster/systemd';
 import { createLog } from '@muster/telemetry';

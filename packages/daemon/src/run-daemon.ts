@@ -8,13 +8,15 @@ import type { DetectedMachineInfo, MachineRecordUpdater } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
 import {
   createFirewallController,
-  createHostsFileController,
   createIsolationController,
-  createBundleService,
   createTunnelController,
+} from '@muster/network';
+import type { IsolationController, TunnelController } from '@muster/network';
+import {
+  createHostsFileController,
+  createBundleService,
   credentialFetcher,
 } from '@muster/provision';
-import type { IsolationController, TunnelController } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';

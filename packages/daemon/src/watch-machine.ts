@@ -10,7 +10,7 @@ import {
 } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
 import { BackupSupervisor, listDiskImages, BackedUpUnitStartMarkers } from '@muster/data/machine';
-import { watchUfw } from '@muster/provision';
+import { watchUfw } from '@muster/network';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
 import { watchClockSkew } from './presence/clock-watch.ts';

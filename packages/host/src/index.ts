@@ -57,6 +57,8 @@ export { advertisedApiUrl, certificateHostOfUrl } from './machine/advertised-url
 export { readMissingSandboxFeatures, systemdVersionFromMaps } from './machine/sandbox-features.ts';
 export { createClock } from './runtime/clock.ts';
 export { errorCode } from './runtime/error-code.ts';
+export { InotifyWatches } from './runtime/inotify-watches.ts';
+export type { AddFileWatch } from './runtime/inotify-watches.ts';
 export { runProgramOrThrow, systemctl } from './runtime/run-program.ts';
 export { AssignmentFile } from './state-files/assignment-file.ts';
 export {

@@ -4,6 +4,7 @@ import { unitOwnedDirectories } from '@muster/core/confinement';
 import type { BundleMountHost } from '@muster/core/files';
 import { readMissingSandboxFeatures } from '@muster/host';
 import type { ComponentContext } from '@muster/host';
+import type { IsolationController } from '@muster/network';
 import {
   findHostDirectoryConflict,
   findLeftoverDirectory,
@@ -11,7 +12,6 @@ import {
   findUnitWithProjectPrefix,
 } from '@muster/systemd';
 import { openCredentialFiles } from './credentials/credential-files.ts';
-import type { IsolationController } from './isolation/isolation-controller.ts';
 import { bundleRootHostsPath } from './names/write-names.ts';
 
 /** Returns access to the parts of this machine that units with `Files=` depend on. */

@@ -1,3 +1,4 @@
+export { isStoreCurrent, onStoreCurrentChange } from './current-store.ts';
 export { EtcdStore } from './etcd/etcd-store.ts';
 export type { EtcdOptions } from './etcd/etcd-store.ts';
 export {

@@ -18,7 +18,7 @@ import {
   writeMembership,
 } from '@muster/host';
 import type { Membership } from '@muster/host';
-import { openFirewallHost, openTunnelHost } from '@muster/provision';
+import { openFirewallHost, openTunnelHost } from '@muster/network';
 import {
   checkCertificateExpiry,
   findEtcdMember,

@@ -12,7 +12,7 @@ import {
   readMachineAddress,
 } from '@muster/host';
 import type { EtcdConnectionConfig } from '@muster/host';
-import { readOwnAddresses } from '@muster/provision';
+import { readOwnAddresses } from '@muster/network';
 import {
   etcdService,
   installedEtcdVersion,

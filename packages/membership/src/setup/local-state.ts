@@ -3,12 +3,8 @@ import { join } from 'node:path';
 import { processActivityOf, isDown } from '@muster/core';
 import { EtcdIdentityFile } from '@muster/host';
 import { LocalHaproxy } from '@muster/ingress';
-import {
-  openCredentialFiles,
-  openFirewallHost,
-  openIsolationFirewall,
-  openTunnelHost,
-} from '@muster/provision';
+import { openFirewallHost, openIsolationFirewall, openTunnelHost } from '@muster/network';
+import { openCredentialFiles } from '@muster/provision';
 import { FileCheckpointStore, openSystemd, removeAllExecs } from '@muster/systemd';
 import { waitFor } from './setup.ts';
 import type { Setup } from './setup.ts';

@@ -1,11 +1,11 @@
 import { hostsFileLines, MusterError, ReconcileLoop, StoreUnavailableError } from '@muster/core';
 import type { ClockAndLog } from '@muster/core';
+import { InotifyWatches } from '@muster/host';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
+import { isStoreCurrent, onStoreCurrentChange } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
-import { isStoreCurrent, onStoreCurrentChange } from './current-store.ts';
 import { HostsFile } from './hosts-file.ts';
-import { InotifyWatches } from './watches.ts';
 import { podmanRunDirectory, bundleRootHostsPath, updateHostsFiles } from './write-names.ts';
 
 interface HostsControllerOptions extends ClockAndLog {

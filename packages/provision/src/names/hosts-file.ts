@@ -3,11 +3,11 @@ import type { Stats } from 'node:fs';
 import { open, realpath, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { errorCode, syncDirectory } from '@muster/host';
+import type { AddFileWatch } from '@muster/host';
 import { runProgram } from '@muster/systemd';
 import { hasMusterLines, mergeLateEdit, musterLinesIn, replaceMusterLines } from './hosts-text.ts';
 import { isFileUnchanged, openHostsFile, readHostsFile, writeHostsInPlace } from './open-hosts.ts';
 import type { OpenedHostsFile } from './open-hosts.ts';
-import type { AddFileWatch } from './watches.ts';
 
 /** Errors after which the file is edited in place: a mount point, no permission, or a full disk. */
 const notReplaceable = ['EBUSY', 'EROFS', 'EACCES', 'EPERM', 'ENOSPC', 'EDQUOT'];

@@ -1,10 +1,9 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf, fallbackOnErrorCodes } from '@muster/core';
-import type { Config } from '@muster/host';
+import type { Config, AddFileWatch } from '@muster/host';
 import { HostsFile } from './hosts-file.ts';
 import { containerHostsLimits, writeHostsInPlace } from './open-hosts.ts';
-import type { AddFileWatch } from './watches.ts';
 
 const attempts = 5;
 /** The errors for a file that is gone. A container can be removed at any moment. */

@@ -1,10 +1,10 @@
 import { messageOf, Mutex, ReconcileLoop } from '@muster/core';
 import type { Log } from '@muster/core';
+import { InotifyWatches } from '@muster/host';
 import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
+import { isStoreCurrent, onStoreCurrentChange } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import type { Metrics } from '@muster/telemetry';
-import { isStoreCurrent, onStoreCurrentChange } from '../names/current-store.ts';
-import { InotifyWatches } from '../names/watches.ts';
 import { IsolationError, openIsolationFirewall } from './nftables.ts';
 import type { IsolationFirewall } from './nftables.ts';
 import { IsolationPolicySource } from './policy-source.ts';

@@ -1,6 +1,6 @@
 import { watch } from 'node:fs';
 import type { FSWatcher } from 'node:fs';
-import { errorCode } from '@muster/host';
+import { errorCode } from './error-code.ts';
 
 /** Starts to watch a file, a directory, or one entry of it. Call it before reading the path. */
 export type AddFileWatch = (path: string, entry?: string) => void;

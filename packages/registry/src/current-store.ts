@@ -1,5 +1,5 @@
 import { snapshotOrNull } from '@muster/core';
-import type { Registry } from '@muster/registry';
+import type { Registry } from './registry.ts';
 
 /** Returns false while etcd may have the records of a backup, as during the hold after a restore. */
 export function isStoreCurrent({ agent }: Registry): boolean {

@@ -1,0 +1,11 @@
+export { leadEncryption } from './encryption/encryption-leader.ts';
+export { createTunnelController } from './encryption/tunnel-controller.ts';
+export type { TunnelController } from './encryption/tunnel-controller.ts';
+export { openTunnelHost } from './encryption/tunnel-host.ts';
+export { createFirewallController } from './firewall/firewall-controller.ts';
+export type { FirewallController } from './firewall/firewall-controller.ts';
+export { openFirewallHost, readOwnAddresses } from './firewall/firewall-host.ts';
+export { watchUfw } from './firewall/ufw-watch.ts';
+export { createIsolationController } from './isolation/isolation-controller.ts';
+export type { IsolationController } from './isolation/isolation-controller.ts';
+export { openIsolationFirewall } from './isolation/nftables.ts';
