@@ -47,6 +47,9 @@ const meanings: Readonly<Record<EventType, string>> = {
   'brake-on': 'The brake suspended failover, or now applies to different machines.',
   'brake-off': 'The brake no longer suspends failover.',
   'policy-changed': "An operator changed the cluster's settings.",
+  'firewall-changed': 'An operator turned the firewall on or off, or changed its allowed networks.',
+  'encryption-changed':
+    'An operator turned encryption on or off, or the leader refused to turn it on.',
   'restore-accepted': 'An operator accepted a restore.',
   'restore-over': 'The scheduling pause after a restore ended.',
   'rebalance-begun': 'A rebalance began.',

@@ -112,8 +112,24 @@ export type {
 } from './model/rolling-update.ts';
 export { checkStatuses, parseCheckState, parseCrashRecord } from './model/check-state.ts';
 export type { ProbeFailure, HealthCheckState, Crash, Probe } from './model/check-state.ts';
-export { packingStrategies } from './model/cluster.ts';
-export type { Brake, CorruptRecord, Leader, PackingStrategy, Policy } from './model/cluster.ts';
+export {
+  checklistCodes,
+  clusterSettingEntries,
+  clusterSettings,
+  formatSetting,
+  isDefaultSetting,
+  policySettingEntries,
+  policySettingNames,
+  policySettings,
+} from './model/cluster-settings.ts';
+export type {
+  PackingStrategy,
+  Policy,
+  PolicySetting,
+  PolicySettingName,
+  SettingValues,
+} from './model/cluster-settings.ts';
+export type { Brake, CorruptRecord, Leader } from './model/cluster.ts';
 export {
   composeSecretName,
   credentialNameProblem,
@@ -519,7 +535,7 @@ export type { UnitFacts } from './unit-facts/unit-facts.ts';
 // The condition of units and of the cluster, and the host names of units.
 export { processActivityOf, isActive, isDown } from './status/activity.ts';
 export type { ActiveAndSubState } from './status/activity.ts';
-export { checklistCodes, missingSetupOf } from './status/checklist.ts';
+export { missingSetupOf } from './status/checklist.ts';
 export { clusterProblemCodes, clusterProblemsOf, compactionRemedy } from './status/problems.ts';
 export {
   describeChangeFailure,

@@ -15,6 +15,7 @@ import type * as moves from './schemas/move-responses.ts';
 import type * as backup from './schemas/backup-schemas.ts';
 import type * as notify from './schemas/notify-schemas.ts';
 import type * as projects from './schemas/project-schemas.ts';
+import type * as policy from './schemas/policy-schemas.ts';
 import type * as requests from './schemas/requests.ts';
 import type * as restores from './schemas/restore-schemas.ts';
 import type * as routes from './schemas/route-responses.ts';
@@ -73,14 +74,14 @@ export type UnitsDryRunRequest = BodyOf<typeof requests.unitsDryRunRequest>;
 export type WaitRequest = BodyOf<typeof requests.waitRequest>;
 export type AwaitedUnitState = WaitRequest['until'];
 export type CordonRequest = BodyOf<typeof requests.cordonRequest>;
-export type SchedulerPolicyPatch = BodyOf<typeof requests.schedulerPolicyPatch>;
+export type SchedulerPolicyPatch = BodyOf<typeof policy.schedulerPolicyPatch>;
 
 export type VersionBody = BodyOf<typeof cluster.versionResponse>;
 export type ClusterBody = BodyOf<typeof cluster.clusterResponse>;
 export type EtcdMaintenanceBody = BodyOf<typeof servers.etcdMaintenanceResponse>;
 export type ServersBody = BodyOf<typeof servers.serversResponse>;
 export type ClusterProblemsBody = BodyOf<typeof cluster.clusterProblemsResponse>;
-export type SchedulerPolicyBody = BodyOf<typeof cluster.schedulerPolicyResponse>;
+export type SchedulerPolicyBody = BodyOf<typeof policy.schedulerPolicyResponse>;
 
 export type MachineBody = BodyOf<typeof machines.machineResponse>;
 export type MachineNamesBody = BodyOf<typeof machines.machineNamesResponse>;

@@ -1,6 +1,10 @@
 import { manualPage, StoreUnavailableError } from '@muster/core';
 import { quorumStatusOf, lacksMajority, describeQuorum } from '@muster/core/recovery';
 import * as schemas from '@muster/protocol/schemas/cluster-responses';
+import {
+  schedulerPolicyPatch,
+  schedulerPolicyResponse,
+} from '@muster/protocol/schemas/policy-schemas';
 import * as requests from '@muster/protocol/schemas/requests';
 import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
@@ -31,11 +35,11 @@ export const clusterOperations: OperationsByPath = {
     },
     PATCH: {
       summary: 'Changes the given settings of the cluster.',
-      body: requests.schedulerPolicyPatch,
-      responses: { 200: schemas.schedulerPolicyResponse },
+      body: schedulerPolicyPatch,
+      responses: { 200: schedulerPolicyResponse },
       errors: ['conflict', 'older-version', 'own-etcd', 'store-full'],
       handle: async (exchange, context) => {
-        const patch = await readValidJson(exchange, requests.schedulerPolicyPatch);
+        const patch = await readValidJson(exchange, schedulerPolicyPatch);
         if (patch.etcd === 'large' && context.servers?.isManaged !== true) {
           const message = `"musterctl init" has not set up the etcd of this cluster, so tune it yourself: ${manualPage('docs/reference/performance.md')}`;
           throw new HttpError(409, 'own-etcd', message);

@@ -1,3 +1,4 @@
+import { isDefaultSetting, policySettingEntries, policySettings } from '@muster/core';
 import type { SchedulerPolicyBody, SchedulerPolicyPatch } from '@muster/protocol';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
 import type { WriteContext } from '../http/context.ts';
@@ -15,28 +16,22 @@ export async function writeSchedulerPolicy(
   const { units, origin } = writer;
   const message = 'the policy is being changed by others, try again';
   return retryWithSnapshot(writer, message, async (snapshot) => {
-    if (patch.etcd === 'large') assertFeatureSupported(snapshot, 'largeEtcd');
-    if (patch.packages?.length) assertFeatureSupported(snapshot, 'setupPackages');
-    if (patch.dismiss?.length) assertFeatureSupported(snapshot, 'checklist');
-    const {
-      placement,
-      rebalance,
-      etcd,
-      packages = [],
-      dismiss = [],
-    } = { ...renderPolicy(snapshot), ...patch };
-    const listed = {
-      ...(packages.length > 0 && { packages: [...new Set(packages)] }),
-      ...(dismiss.length > 0 && { dismiss: [...new Set(dismiss)] }),
-    };
+    for (const [name, { requires }] of policySettingEntries)
+      if (requires && !isDefaultSetting(name, patch)) assertFeatureSupported(snapshot, requires);
+
+    const wanted = { ...snapshot.policy, ...patch };
+    const stored = policySettingEntries.flatMap(([name]) => {
+      const value = wanted[name];
+      if (isDefaultSetting(name, wanted)) return [];
+      return [[name, typeof value === 'string' ? value : [...new Set(value)]] as const];
+    });
     const policy = {
-      placement,
-      ...(rebalance === 'auto' ? { rebalance } : {}),
-      ...(etcd === 'large' ? { etcd } : {}),
-      ...listed,
+      placement: policySettings.placement.default,
+      ...Object.fromEntries(stored),
       origin,
     };
+
     const written = await units.policy.write(policy, snapshot.policy?.modRevision ?? 0);
-    return written.type === 'written' ? { placement, rebalance, etcd, ...listed, origin } : null;
+    return written.type === 'written' ? renderPolicy(policy) : null;
   });
 }

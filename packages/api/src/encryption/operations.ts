@@ -1,4 +1,10 @@
-import { ConflictError, machinesBehindEncryption, shortList, tunnelFailures } from '@muster/core';
+import {
+  clusterSettings,
+  ConflictError,
+  machinesBehindEncryption,
+  shortList,
+  tunnelFailures,
+} from '@muster/core';
 import type { ClusterSnapshot, Identity, Machine } from '@muster/core';
 import type { EncryptionBody } from '@muster/protocol';
 import { encryptionPatch, encryptionResponse } from '@muster/protocol/schemas/encryption-schemas';
@@ -74,7 +80,8 @@ async function writeEncryption(
   const revision = await retryWithSnapshot(writer, message, async (snapshot) => {
     const before = snapshot.encryption;
     if (isOn && before?.isOn) return snapshot.revision;
-    if (isOn || before === null) assertFeatureSupported(snapshot, 'encryption');
+    if (isOn || before === null)
+      assertFeatureSupported(snapshot, clusterSettings.encryption.requires);
     if (isOn) assertAllCanBeProbed(snapshot, holders);
     const { stage = 'off', peers = [], modRevision = 0 } = before ?? {};
     const settings = {

@@ -10,7 +10,7 @@ import {
   machineMetadataEvent,
 } from './machine-events.ts';
 import { maintenanceEvent } from './maintenance-events.ts';
-import { policyEvent, restoreEvent } from './policy-events.ts';
+import { restoreEvent, settingsEvent } from './policy-events.ts';
 import { rolloutEndEvent, projectRevisionEvent } from './project-events.ts';
 import { rebalanceEvent } from './rebalance-events.ts';
 import { assignmentEvent, runCommandEvent, unitEvent, unitStateEvent } from './unit-events.ts';
@@ -60,7 +60,9 @@ function contentOf(change: RecordChange, transaction: EventTxnContext): EventCon
     case 'brake':
       return brakeEvent(change);
     case 'policy':
-      return policyEvent(change);
+    case 'firewall':
+    case 'encryption':
+      return settingsEvent(change);
     case 'rebalance':
       return rebalanceEvent(change);
     case 'restore':

@@ -1,5 +1,5 @@
-import type { Policy } from '@muster/core';
-import { policyEvent } from './policy-events.ts';
+import type { EncryptionSettings, FirewallSettings, Policy } from '@muster/core';
+import { settingsEvent } from './policy-events.ts';
 
 const set = (placement: Policy['placement']): Policy => ({
   placement,
@@ -26,16 +26,71 @@ test.each<[string, Policy | null, Policy | null, string | null]>([
   ],
   ['set to the default', null, set('spread'), null],
 ])('%s', (_, before, after, text) => {
-  const event = policyEvent({ index: 0, type: 'policy', before, after });
+  const event = settingsEvent({ index: 0, type: 'policy', before, after });
   expect(event?.text ?? null).toBe(text);
 });
 
 test('the event has user, time and changes', () => {
   const change = { index: 0, type: 'policy' as const, before: null, after: set('pack') };
-  expect(policyEvent(change)).toMatchObject({
+  expect(settingsEvent(change)).toMatchObject({
     type: 'policy-changed',
     by: 'kim@box',
     time: 7,
     details: { changed: [], from: null, to: { placement: 'pack' } },
+  });
+});
+
+const written = { origin: { by: 'kim@box', at: 7 }, modRevision: 1 };
+
+describe('the firewall', () => {
+  const on: FirewallSettings = { isOn: true, allow: [], ...written };
+  const eventOf = (before: FirewallSettings | null, after: FirewallSettings) =>
+    settingsEvent({ index: 0, type: 'firewall', before, after });
+
+  test('turning it off leaves an event', () => {
+    expect(eventOf(on, { ...on, isOn: false })).toMatchObject({
+      type: 'firewall-changed',
+      by: 'kim@box',
+      time: 7,
+      text: 'firewall is off (was on), by kim@box',
+      details: { changed: ['firewall'], from: { firewall: 'on' }, to: { firewall: 'off' } },
+    });
+  });
+
+  test('allowing networks leaves an event', () => {
+    expect(eventOf(null, { allow: ['192.0.2.0/24', '::1'], ...written })?.text).toBe(
+      'firewall-allow is 192.0.2.0/24,::1 (was empty), by kim@box',
+    );
+  });
+});
+
+describe('encryption', () => {
+  const on: EncryptionSettings = {
+    isOn: true,
+    chosenAt: 1,
+    stage: 'accept',
+    peers: [],
+    ...written,
+  };
+  const eventOf = (changed: Partial<EncryptionSettings>) =>
+    settingsEvent({ index: 0, type: 'encryption', before: on, after: { ...on, ...changed } });
+
+  test('turning it off leaves an event', () => {
+    expect(eventOf({ isOn: false })).toMatchObject({
+      type: 'encryption-changed',
+      text: 'encryption is off (was on), by kim@box',
+    });
+  });
+
+  test('the next stage leaves none', () => {
+    expect(eventOf({ stage: 'send' })).toBeNull();
+  });
+
+  test('a refusal is not attributed to the user who asked for encryption', () => {
+    const event = eventOf({ isOn: false, stage: 'off', refusal: ['a cannot reach b'] });
+    expect(event?.text).toBe(
+      'encryption is off (was on), as the leader refused it: a cannot reach b',
+    );
+    expect(event).not.toHaveProperty('by');
   });
 });

@@ -1,36 +1,38 @@
-import type { Policy } from '@muster/core';
+import { clusterSettingEntries, formatSetting, policySettingNames } from '@muster/core';
+import type { SettingValues } from '@muster/core';
 import { pickDefined, recordTransition } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
 
+type SettingsChange = RecordChangeOf<'policy' | 'firewall' | 'encryption'>;
+
 /** Returns null when no setting has changed. Without a record the defaults apply. */
-export function policyEvent(change: RecordChangeOf<'policy'>): EventContent | null {
-  const was = settingsOf(change.before);
-  const changes = Object.entries(settingsOf(change.after))
-    .filter(([key, value]) => was[key] !== value)
-    .map(([key, value]) => `${key} is ${value} (was ${was[key]})`);
+export function settingsEvent(change: SettingsChange): EventContent | null {
+  const details = recordTransition(change, settingsOf);
+  const changes = clusterSettingEntries.flatMap(([name]) => {
+    const was = formatSetting(name, details.from ?? {}) || 'empty';
+    const is = formatSetting(name, details.to ?? {}) || 'empty';
+    return is === was ? [] : `${name} is ${is} (was ${was})`;
+  });
   if (changes.length === 0) return null;
+
+  const type = `${change.type}-changed` as const;
+  const text = changes.join(', ');
+  // When the leader takes back `encryption=on`, the record keeps the origin of that request.
+  const reason = change.type === 'encryption' && change.after?.refusal?.join('; ');
+  if (reason)
+    return { type, reason, text: `${text}, as the leader refused it: ${reason}`, details };
+
   const { by = null, at: time = null } = change.after?.origin ?? {};
-  return {
-    type: 'policy-changed',
-    time,
-    by,
-    text: `${changes.join(', ')}${by === null ? '' : `, by ${by}`}`,
-    details: recordTransition(change, (each) =>
-      pickDefined(each, ['placement', 'rebalance', 'etcd', 'packages', 'dismiss']),
-    ),
-  };
+  return { type, time, by, text: by === null ? text : `${text}, by ${by}`, details };
 }
 
-function settingsOf(policy: Policy | null): Readonly<Record<string, string>> {
-  const { placement = 'spread', rebalance = 'manual', etcd = 'default' } = policy ?? {};
-  return {
-    placement,
-    rebalance,
-    etcd,
-    packages: policy?.packages?.join(',') ?? 'empty',
-    dismiss: policy?.dismiss?.join(',') ?? 'empty',
-  };
+function settingsOf(record: NonNullable<SettingsChange['after']>): SettingValues {
+  if ('placement' in record) return pickDefined(record, policySettingNames);
+  const state = record.isOn ? 'on' : 'off';
+  return 'allow' in record
+    ? { firewall: state, 'firewall-allow': record.allow }
+    : { encryption: state };
 }
 
 /** Returns an event if a restore was accepted or its hold has ended, and otherwise null. */

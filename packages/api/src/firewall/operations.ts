@@ -1,4 +1,4 @@
-import { InvalidInputError } from '@muster/core';
+import { clusterSettings, InvalidInputError } from '@muster/core';
 import { isIpNetwork } from '@muster/core/routes';
 import type { FirewallBody, FirewallPatch } from '@muster/protocol';
 import { firewallPatch, firewallResponse } from '@muster/protocol/schemas/firewall-schemas';
@@ -45,7 +45,7 @@ async function writeFirewall(writer: WriteContext, patch: FirewallPatch): Promis
   }
   const message = 'the firewall is being changed by others, try again';
   return retryWithSnapshot(writer, message, async (snapshot) => {
-    if (patch.isOn === true) assertFeatureSupported(snapshot, 'firewall');
+    if (patch.isOn === true) assertFeatureSupported(snapshot, clusterSettings.firewall.requires);
     const { modRevision = 0, ...before } = snapshot.firewall ?? {};
     const settings = { allow: [], ...before, ...patch, origin: writer.origin };
     const written = await writer.units.policy.writeFirewall(settings, modRevision);

@@ -11,6 +11,7 @@ import {
   tryParseUnitFile,
   unitFactsIn,
   isCordonedOrDraining,
+  policySettingEntries,
 } from '@muster/core';
 import type {
   Assignment,
@@ -22,6 +23,7 @@ import type {
   StoredUnitDetail,
   UnitFacts,
   UnitState,
+  Policy,
 } from '@muster/core';
 import { pickDefined } from '@muster/protocol';
 import type {
@@ -296,7 +298,7 @@ export function renderCluster(snapshot: ClusterSnapshot): ClusterBody {
       ...(unhealthy.size === 0 ? {} : { unhealthy: unhealthy.size }),
       ...(routes === 0 ? {} : { routes }),
     },
-    policy: renderPolicy(snapshot),
+    policy: renderPolicy(snapshot.policy),
     rebalance: renderRebalance(snapshot),
     brake: renderBrake(snapshot),
     absent: renderAbsentWithHostnames(snapshot),
@@ -382,15 +384,12 @@ function allocatedByMachine(
 }
 
 /** The policy of the cluster, with defaults for what no operator has set. */
-export function renderPolicy({ policy }: ClusterSnapshot): SchedulerPolicyBody {
-  return {
-    placement: policy?.placement ?? 'spread',
-    rebalance: policy?.rebalance ?? 'manual',
-    etcd: policy?.etcd ?? 'default',
-    ...(policy?.packages && { packages: policy.packages }),
-    ...(policy?.dismiss && { dismiss: policy.dismiss }),
-    origin: policy?.origin ?? null,
-  };
+export function renderPolicy(policy: Omit<Policy, 'modRevision'> | null): SchedulerPolicyBody {
+  const settings = policySettingEntries.flatMap(([name, setting]) => {
+    const value = policy?.[name] ?? ('default' in setting ? setting.default : undefined);
+    return value === undefined ? [] : [[name, value]];
+  });
+  return { ...Object.fromEntries(settings), origin: policy?.origin ?? null };
 }
 
 export function renderRebalance({ rebalance }: ClusterSnapshot): RebalanceProgressBody | null {

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
-import { schedulerPolicyPatch, rebalanceRequest } from '@muster/protocol/schemas/requests';
+import { schedulerPolicyPatch } from '@muster/protocol/schemas/policy-schemas';
+import { rebalanceRequest } from '@muster/protocol/schemas/requests';
 import { validateBody } from './check-body.ts';
 import {
   readDestroyRequest,

@@ -2,6 +2,7 @@ import type { Option } from 'commander';
 import type { ApiClient } from '@muster/client';
 import {
   accessRoles,
+  clusterSettingEntries,
   desiredStates,
   escapeControls,
   isDown,
@@ -35,6 +36,9 @@ export type CompletionSource =
   'file' | 'unit file' | ((request: CompletionRequest) => Promise<readonly Completion[]>);
 
 const machines = machinesThat(() => true);
+const settingChoices = clusterSettingEntries.flatMap(([name, setting]) =>
+  'values' in setting ? setting.values.map((value) => `${name}=${value}`) : [],
+);
 
 /**
  * Maps each option to its completions. The key is the long option, prefixed with the verb if verbs
@@ -148,12 +152,7 @@ export const operandCompletionSources: Readonly<
   'updates off': [[updateGroups]],
   'machine forget': [[absentMachines(() => true)]],
   'brake release': [[absentMachines(({ isHeldBack }) => isHeldBack)]],
-  'cluster set': [
-    [
-      words(['placement=spread', 'placement=pack', 'rebalance=manual', 'rebalance=auto']),
-      words(['etcd=default', 'etcd=large']),
-    ],
-  ],
+  'cluster set': [[words(settingChoices)]],
   'metadata set': [[machines], [metadataKeys('=')]],
   'metadata remove': [[machines], [metadataKeys('')]],
   ssh: [[machines, units(isPlaced)]],

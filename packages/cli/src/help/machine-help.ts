@@ -1,3 +1,8 @@
+import { clusterSettings } from '@muster/core';
+
+// The help explains encryption last, after the firewall.
+const { encryption, ...otherSettings } = clusterSettings;
+
 /** The help of the verbs that make this machine a part of a cluster. */
 export const setupHelp = {
   setup: {
@@ -309,8 +314,7 @@ export const machineHelp = {
     examples: [['cluster checklist', 'prints a command for each missing item']],
   },
   'cluster set': {
-    details:
-      'Among equally good machines, placement=spread (the default) chooses the least loaded one. placement=pack chooses the fullest one that can take the unit, so that others stay empty. A machine is full when its units have reserved its resources, so units that reserve nothing all go to one machine. With rebalance=auto, units are rebalanced a minute after the last machine has joined or come back. The default is rebalance=manual. etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back. packages= replaces the list of Debian packages that setup installs on each host, and installs nothing itself. dismiss= names the items of "cluster checklist" that status and the web UI omit, or all. firewall=on closes the ports of units to all but the machines of the cluster and the networks of firewall-allow=, and lists these ports first. The proxy and PublicPorts= stay open. encryption=on sends the traffic between machines through WireGuard on UDP port 7453. It tests each pair of machines first, and changes nothing if one fails.',
+    details: [...Object.values(otherSettings), encryption].map(({ help }) => help).join(' '),
     examples: [
       ['cluster set placement=pack', 'fills one machine after the other'],
       ['cluster set placement=spread', 'chooses the least loaded machine again'],

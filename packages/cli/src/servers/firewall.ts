@@ -13,25 +13,18 @@ import { formatTable } from '../output/table.ts';
 /** A machine that has failed tries again within 15 s. */
 const waitMs = 20_000;
 
-/** Returns null if the argument of `cluster set` is not about the firewall. @throws {UsageError} */
-export function readFirewallSetting(pair: string): FirewallPatch | null {
-  if (pair === 'firewall=on' || pair === 'firewall=off') return { isOn: pair === 'firewall=on' };
-  const list = /^firewall-allow=(.*)$/s.exec(pair)?.[1];
-  if (list === undefined) return null;
-  const allow = [...new Set(list.split(/[\s,]+/))].filter((word) => word !== '');
-  const wrong = allow.find((word) => !isIpNetwork(word));
-  if (wrong === undefined) return { allow };
-  throw new UsageError(
-    `${JSON.stringify(wrong)} is no IP address or network: write it like firewall-allow=192.0.2.0/24,2001:db8::1`,
-  );
-}
-
 /** Changes the firewall, and waits for the machines. @throws {CommandFailedError} if one fails */
 export async function setFirewall(
   { connect, terminal, printResult }: CommandContext,
   patch: FirewallPatch,
   options: ConfirmOptions,
 ): Promise<void> {
+  const wrong = patch.allow?.find((word) => !isIpNetwork(word));
+  if (wrong !== undefined)
+    throw new UsageError(
+      `${JSON.stringify(wrong)} is no IP address or network: write it like firewall-allow=192.0.2.0/24,2001:db8::1`,
+    );
+
   const client = connect();
   const before = await client.firewall();
   if (patch.isOn === true && before.isOn !== true && before.units.some(({ closed }) => closed[0])) {

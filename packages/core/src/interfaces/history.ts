@@ -1,9 +1,12 @@
 import { MusterError } from '../runtime/errors.ts';
 import type { Identity } from '../model/access.ts';
 import type { Assignment } from '../model/assignment.ts';
-import type { Brake, Leader, Policy } from '../model/cluster.ts';
+import type { Brake, Leader } from '../model/cluster.ts';
+import type { Policy } from '../model/cluster-settings.ts';
 import type { RollingUpdate } from '../model/rolling-update.ts';
 import type { Credential } from '../model/credential.ts';
+import type { EncryptionSettings } from '../model/encryption.ts';
+import type { FirewallSettings } from '../model/firewall.ts';
 import type { StickyPin } from '../model/pin.ts';
 import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts';
 import type { Maintenance } from '../model/maintenance.ts';
@@ -69,6 +72,8 @@ export type RecordChange = { readonly index: number } & (
   | BeforeAndAfter<'leader', Leader>
   | BeforeAndAfter<'brake', Brake>
   | BeforeAndAfter<'policy', Policy>
+  | BeforeAndAfter<'firewall', FirewallSettings>
+  | BeforeAndAfter<'encryption', EncryptionSettings>
   | BeforeAndAfter<'rebalance', Rebalance>
   | BeforeAndAfter<'restore', Restore>
   | BeforeAndAfter<'loss', MachineLoss, 'machine'>

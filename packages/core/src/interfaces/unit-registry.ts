@@ -12,7 +12,7 @@ import type { MachineLoss, Machine, OperatorMetadata } from '../model/machine.ts
 import type { Maintenance } from '../model/maintenance.ts';
 import type { DesiredState, Origin, Revision, Unit } from '../model/unit.ts';
 import type { RouteClaimWrite, RouteHost } from '../model/route.ts';
-import type { Policy } from '../model/cluster.ts';
+import type { Policy } from '../model/cluster-settings.ts';
 import type { PackageUpdates } from '../model/package-updates.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';

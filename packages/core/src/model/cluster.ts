@@ -1,4 +1,4 @@
-import type { Origin, Revision } from './unit.ts';
+import type { Revision } from './unit.ts';
 
 /**
  * The brake stops failover when many machines vanish at once: units of absent machines are not
@@ -12,32 +12,6 @@ export interface Brake {
   readonly reason: string;
   /** When the leader wrote this record, in ms since the epoch. */
   readonly at: number;
-  readonly modRevision: Revision;
-}
-
-export const packingStrategies = ['spread', 'pack'] as const;
-
-/**
- * How the scheduler chooses between machines that suit a unit equally well. `spread`: the least
- * loaded machine gets it. `pack`: the fullest one that has enough free capacity gets it.
- */
-export type PackingStrategy = (typeof packingStrategies)[number];
-
-/**
- * Settings of an operator for the whole cluster, stored under `policy`. They are in etcd and not in
- * a configuration file, so that every leader decides in the same way. Only the API writes them.
- */
-export interface Policy {
-  readonly placement: PackingStrategy;
-  /** With `auto`, the leader starts a rebalance when a machine joins. Otherwise only users do. */
-  readonly rebalance?: 'auto';
-  /** With `large`, the servers give their etcd the settings for many machines. */
-  readonly etcd?: 'large';
-  /** The Debian packages that `musterctl setup` installs on each host. */
-  readonly packages?: readonly string[];
-  /** The codes of the checklist's items that `status` and the web UI omit, or `all`. */
-  readonly dismiss?: readonly string[];
-  readonly origin: Origin;
   readonly modRevision: Revision;
 }
 

@@ -1,6 +1,7 @@
 import { hasBackupStorage } from '../data/backup-job.ts';
 import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { checklistCodes } from '../model/cluster-settings.ts';
 import { isPublicAddress } from '../model/firewall.ts';
 import { letsEncryptStaging } from '../options/routing.ts';
 import { certificateFinder } from '../routes/proxy-credentials.ts';
@@ -43,9 +44,7 @@ const checks = {
       : { title: 'the firewall', remedy: 'musterctl cluster set firewall=on' },
   encryption: (snapshot, _, { managesEtcd }) => (managesEtcd ? missingEncryption(snapshot) : null),
   data: (snapshot, _, kind) => missingDataBackups(snapshot, kind),
-} satisfies Record<string, Check>;
-
-export const checklistCodes = Object.keys(checks);
+} satisfies Record<(typeof checklistCodes)[number], Check>;
 
 /** Lists what is not set up, including the items that `cluster set dismiss=` hides. */
 export function missingSetupOf(snapshot: ClusterSnapshot, now: number, kind: ClusterKind) {

@@ -4,7 +4,6 @@ import {
   checklistCodes,
   clusterProblemCodes,
   desiredStates,
-  packingStrategies,
   rebalanceEndReasons,
 } from '@muster/core';
 import {
@@ -17,6 +16,7 @@ import {
 } from './common-responses.ts';
 import { absentMachine, brakeResponse } from './machine-responses.ts';
 import { move, plannedMove } from './move-responses.ts';
+import { schedulerPolicyResponse } from './policy-schemas.ts';
 import {
   enumOf,
   namedObject,
@@ -47,25 +47,6 @@ export const versionResponse = namedObject('Version', {
   role: Type.Optional(enumOf(accessRoles, { description: 'The role of the caller.' })),
   project: optionalString('The project of a deployer.'),
   standing: optionalString('The state of this musterd in one line for people.'),
-});
-
-export const schedulerPolicyResponse = namedObject('Policy', {
-  placement: enumOf(packingStrategies, {
-    description:
-      'Which of equally suitable machines gets a unit: the least loaded (`spread`) or the fullest (`pack`).',
-  }),
-  rebalance: enumOf(['manual', 'auto'], {
-    description: '`auto`: a rebalance starts when a machine has joined or come back.',
-  }),
-  etcd: enumOf(['default', 'large'], {
-    description: '`large`: the servers give their etcd the settings for many machines.',
-  }),
-  packages: optionalList(
-    Type.String(),
-    'The Debian packages that `musterctl setup` installs on each host.',
-  ),
-  dismiss: optionalList(Type.String(), 'The codes of `notSetUp` that are dismissed, or `all`.'),
-  origin: nullable(origin, { description: 'null: these are the defaults.' }),
 });
 
 export const rebalanceResponse = namedObject('Rebalance', {

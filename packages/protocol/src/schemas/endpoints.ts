@@ -17,6 +17,7 @@ import * as machines from './machine-responses.ts';
 import * as moves from './move-responses.ts';
 import * as notify from './notify-schemas.ts';
 import * as projects from './project-schemas.ts';
+import * as policy from './policy-schemas.ts';
 import * as requests from './requests.ts';
 import * as restores from './restore-schemas.ts';
 import * as routes from './route-responses.ts';
@@ -75,8 +76,8 @@ export const endpoints = {
 
   'GET /v1/cluster': { response: cluster.clusterResponse },
   'PATCH /v1/cluster': {
-    body: requests.schedulerPolicyPatch,
-    response: cluster.schedulerPolicyResponse,
+    body: policy.schedulerPolicyPatch,
+    response: policy.schedulerPolicyResponse,
   },
   'GET /v1/rebalance': { response: cluster.rebalanceStatusResponse },
   'POST /v1/rebalance': {

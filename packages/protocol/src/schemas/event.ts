@@ -9,9 +9,9 @@ import type {
   OperatorMetadata,
   Maintenance,
   PackageUpdates,
-  Policy,
   Rebalance,
   Revision,
+  SettingValues,
   Unit,
   UnitState,
 } from '@muster/core';
@@ -58,6 +58,8 @@ export const eventTypes = [
   'brake-on',
   'brake-off',
   'policy-changed',
+  'firewall-changed',
+  'encryption-changed',
   'restore-accepted',
   'restore-over',
   'rebalance-begun',
@@ -159,10 +161,7 @@ type EventDetails =
   | ChangeOf<MaintenanceEventType, Pick<Maintenance, 'cordon' | 'task'>>
   | ChangeOf<'loss-accepted' | 'machine-forgotten', Pick<MachineLoss, 'isForgotten'>>
   | ChangeOf<'restore-accepted' | 'restore-over', Pick<Restore, 'id' | 'hold'>>
-  | ChangeOf<
-      'policy-changed',
-      Pick<Policy, 'placement' | 'rebalance' | 'etcd' | 'packages' | 'dismiss'>
-    >
+  | ChangeOf<'policy-changed' | 'firewall-changed' | 'encryption-changed', SettingValues>
   | ChangeOf<Extract<EventType, `rebalance-${string}`>, RebalanceFacts>
   | EventOf<
       'rollout-begun' | 'rollout-done' | 'project-destroyed',

@@ -1,6 +1,5 @@
 import * as Type from '@sinclair/typebox';
-import { checklistCodes, checkUnitName, desiredStates } from '@muster/core';
-import { schedulerPolicyResponse } from './cluster-responses.ts';
+import { checkUnitName, desiredStates } from '@muster/core';
 import { isMetadataValue } from './metadata.ts';
 import { quoted } from './quoted.ts';
 import {
@@ -183,33 +182,6 @@ export const moveRequest = namedRequest('MoveRequest', {
     'For stopped units whose data were copied. Refuses the move if one was written after this revision. They never go back by themselves.',
   ),
 });
-
-/** For apt, a name that ends with a dash asks for a removal. */
-const debianPackage = Type.String({
-  pattern: '^[a-z0-9][a-z0-9+.-]{0,126}[a-z0-9+]$',
-  fault: () => 'must be the name of a Debian package, such as nodejs',
-});
-
-export const schedulerPolicyPatch = strictObject(
-  {
-    placement: Type.Optional(schedulerPolicyResponse.properties.placement),
-    rebalance: Type.Optional(schedulerPolicyResponse.properties.rebalance),
-    etcd: Type.Optional(schedulerPolicyResponse.properties.etcd),
-    packages: Type.Optional(
-      boundedRequestArray(debianPackage, { description: 'Replaces the list.' }),
-    ),
-    dismiss: Type.Optional(
-      boundedRequestArray(enumOf([...checklistCodes, 'all']), {
-        description: 'Replaces the list.',
-      }),
-    ),
-  },
-  {
-    title: 'PolicyPatch',
-    minProperties: 1,
-    emptyFault: () => 'must have placement, rebalance, etcd, packages or dismiss',
-  },
-);
 
 export const rebalanceRequest = namedRequest('RebalanceRequest', {
   limit: Type.Optional(

@@ -56,6 +56,19 @@ export function describeHistoryContract(name: string, make: () => Promise<StoreF
     const read = async (query: Partial<HistoryQuery> = {}): Promise<string[]> =>
       (await all(await open(query))).map(describeBatch).filter((line) => !line.endsWith(': '));
 
+    test('it has the changes of the firewall and of encryption', async () => {
+      const origin = { by: 'kim' };
+      const encryption = { isOn: false, chosenAt: 1, stage: 'off', peers: [], origin } as const;
+      await a.units.policy.writeFirewall({ isOn: false, allow: [], origin }, 0);
+      await a.units.policy.writeEncryption(encryption, 0);
+
+      const changes = (await all(await open({}))).flatMap((batch) => batch.changes);
+      expect(changes.slice(-2)).toMatchObject([
+        { type: 'firewall', before: null, after: { isOn: false } },
+        { type: 'encryption', before: null, after: encryption },
+      ]);
+    });
+
     test('each transaction is one batch, whose changes have the previous record and their position', async () => {
       const from = await write(['a.service', 'b.service']);
       const gone = await destroy('a.service', from);

@@ -1,7 +1,8 @@
 import {
   desiredStates,
   unitFactsOf,
-  packingStrategies,
+  policySettingEntries,
+  policySettings,
   parseRecord,
   rebootNeedValues,
   recordVersion,
@@ -24,6 +25,7 @@ import type {
   ParseResult,
   Placement,
   Policy,
+  PolicySetting,
   Revision,
   UfwClosedPort,
   Unit,
@@ -341,13 +343,18 @@ export const { encode: encodeBrake, parse: parseBrake } = singletonCodec<Brake>(
   at: field.count,
 });
 
+/** An unknown value from a later version is treated as absent, and so is the default. */
+function settingReader(setting: PolicySetting): field.Reader<unknown> {
+  if ('item' in setting) return field.optional(field.texts);
+  const stored = setting.values.filter((value) => value !== setting.default);
+  return (f, name) => stored.find((value) => value === f.optionalText(name));
+}
+
+const settingReaders = policySettingEntries.map(([name, each]) => [name, settingReader(each)]);
+
 export const { encode: encodePolicy, parse: parsePolicy } = singletonCodec<Policy>({
-  placement: field.oneOf(packingStrategies),
-  // An unknown value from a later version is treated as absent.
-  rebalance: (f, name) => (f.optionalText(name) === 'auto' ? 'auto' : undefined),
-  etcd: (f, name) => (f.optionalText(name) === 'large' ? 'large' : undefined),
-  packages: field.optional(field.texts),
-  dismiss: field.optional(field.texts),
+  ...Object.fromEntries(settingReaders),
+  placement: field.oneOf(policySettings.placement.values),
   origin: field.origin,
 });
 

@@ -1,7 +1,7 @@
 import type { JsonFields, Origin } from '@muster/core';
 
 /** Reads one field of a JSON object. Returns undefined if it is absent, and throws if damaged. */
-type Reader<T> = (f: JsonFields, name: string) => T;
+export type Reader<T> = (f: JsonFields, name: string) => T;
 
 /** Has a reader for each field of `T`. The compiler also requires one for each optional field. */
 export type FieldReaderTable<T> = { readonly [Name in keyof Required<T>]: Reader<T[Name]> };

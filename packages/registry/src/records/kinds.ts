@@ -41,8 +41,11 @@ export const recordKinds = {
   audit: singletonRecordKind('audit', parseAudit, { hasEvents }),
   brake: singletonRecordKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
   policy: singletonRecordKind('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
-  firewall: singletonRecordKind('firewall', codec.parseFirewall, { field: 'firewall' }),
-  encryption: singletonRecordKind('encryption', parseEncryption, { field: 'encryption' }),
+  firewall: singletonRecordKind('firewall', codec.parseFirewall, { field: 'firewall', hasEvents }),
+  encryption: singletonRecordKind('encryption', parseEncryption, {
+    field: 'encryption',
+    hasEvents,
+  }),
   rebalance: singletonRecordKind('rebalance', parseRebalance, { field: 'rebalance', hasEvents }),
   moves: singletonRecordKind('moves', parseRequestedMoves, { field: 'moves' }),
   lastClaim: singletonRecordKind('last-claim', asText, {}),

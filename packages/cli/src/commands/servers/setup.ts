@@ -3,9 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { messageOf, tunnelPackages } from '@muster/core';
+import { messageOf, tunnelPackages, policySettings } from '@muster/core';
 import { exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
-import { isDebianPackageName } from '../../args/package-names.ts';
 import { addTrialOptions, trialProjects } from '../../args/trial-options.ts';
 import type { TrialOptions } from '../../args/trial-options.ts';
 import { readResticEnv } from '../../backups/read-restic-env.ts';
@@ -136,6 +135,7 @@ function addHost(text: string, before: readonly SshDestination[] = []): SshDesti
 
 function addPackages(text: string, before: readonly string[] = []): string[] {
   const names = text.split(/[, ]+/);
-  if (names.every(isDebianPackageName)) return [...before, ...names];
+  const { pattern } = policySettings.packages.itemSyntax;
+  if (names.every((name) => name.match(pattern))) return [...before, ...names];
   throw new InvalidArgumentError('It must be names of Debian packages, such as nodejs,podman.');
 }
