@@ -28,26 +28,43 @@ export async function leadEncryption(
   if (config.membership === undefined) return;
   const log = context.log.child({ component: 'encryption' });
   let current = { step: '', since: 0 };
+  /** Since when every plan of the current step has been a refusal. Null if the last one was not. */
   let refusesSince: number | null = null;
+
+  /** Holds a refusal back until it has lasted for `refusalDelayMs`. Any other plan passes at once. */
+  const withoutEarlyRefusal = (next: ReturnType<typeof planEncryption>) => {
+    if (next?.refusal === undefined) {
+      refusesSince = null;
+      return next;
+    }
+
+    refusesSince ??= clock.monotonic();
+    const hasLasted = clock.monotonic() - refusesSince >= refusalDelayMs;
+    return hasLasted ? next : null;
+  };
+
   const plan = async (snapshot: ClusterSnapshot) => {
     const { encryption } = snapshot;
     const isOff = encryption === null || encryption.stage === 'off';
     loop.setResync(isOff ? resyncMs.off : resyncMs.on);
+
     const resumed = resumeAfterRestore(snapshot);
     if (resumed !== null || isOff) return resumed;
+
     const step = `${encryption.chosenAt} ${encryption.stage}`;
     if (step !== current.step) {
       current = { step, since: clock.monotonic() };
       refusesSince = null;
     }
+
     const isOverdue = clock.monotonic() - current.since > stagePatienceMs;
     const next = planEncryption({
       ...(await gatherFacts(context, snapshot, encryption)),
       isOverdue,
     });
-    refusesSince = next?.refusal === undefined ? null : (refusesSince ?? clock.monotonic());
-    return clock.monotonic() - (refusesSince ?? -Infinity) < refusalDelayMs ? null : next;
+    return withoutEarlyRefusal(next);
   };
+
   const loop: ReconcileLoop = new ReconcileLoop({
     clock,
     pass: async () => {
@@ -64,6 +81,7 @@ export async function leadEncryption(
     restMs: () => 250,
     onFailure: (err) => log.warn({ err }, 'cannot change the settings of encryption now'),
   });
+
   const unsubscribe = view.onChange(() => loop.kick());
   // A call of a silent machine must not delay the end of the leadership.
   await Promise.race([loop.run(signal), untilAborted(signal)]);

@@ -57,18 +57,17 @@ export class TunnelPolicySource {
     return snapshotOrNull(this.#options.settings) !== null;
   }
 
-  /** Returns null if neither etcd nor the file tells the policy. */
-  read(): TunnelPolicy | null {
-    const before = this.#policy;
-    if (before === undefined) return null;
-    const snapshot = snapshotOrNull(this.#options.settings);
-    if (snapshot === null || snapshot.unreadable.length > 0) return before;
-    const stored = snapshot.records.get('encryption') ?? null;
-    if (before !== null && this.#outranks(before, stored)) return before;
-    if (stored === null || stored.stage === 'off') return (this.#policy = noTunnel);
-    const { isOn, chosenAt, stage, modRevision } = stored;
-    const peers = this.#withKnownPeers(stored.peers);
-    return (this.#policy = { isOn, chosenAt, stage, peers, modRevision });
+  /**
+   * Brings the last known policy up to date with etcd, and returns it. The result is remembered,
+   * because the next one builds on it: it applies while etcd cannot be read, outranks the record of
+   * a backup, and supplies the peers that such a record lacks. Only `save` writes it to the file.
+   * @returns null before `load`, or if neither etcd nor the file tells the policy
+   */
+  refresh(): TunnelPolicy | null {
+    if (this.#policy === undefined) return null;
+
+    this.#policy = this.#policyAfter(this.#policy);
+    return this.#policy;
   }
 
   async save(policy: TunnelPolicy): Promise<void> {
@@ -76,6 +75,19 @@ export class TunnelPolicySource {
     if (text === this.#savedText) return;
     await (policy.stage === 'off' ? rm(this.#file.path, { force: true }) : this.#file.save(policy));
     this.#savedText = text;
+  }
+
+  #policyAfter(known: TunnelPolicy | null): TunnelPolicy | null {
+    const snapshot = snapshotOrNull(this.#options.settings);
+    if (snapshot === null || snapshot.unreadable.length > 0) return known;
+
+    const stored = snapshot.records.get('encryption') ?? null;
+    if (known !== null && this.#outranks(known, stored)) return known;
+    if (stored === null || stored.stage === 'off') return noTunnel;
+
+    const { isOn, chosenAt, stage, modRevision } = stored;
+    const peers = this.#withKnownPeers(stored.peers, known?.peers ?? []);
+    return { isOn, chosenAt, stage, peers, modRevision };
   }
 
   /** Only a later choice ends encryption. A missing record or that of a backup does not. */
@@ -90,9 +102,8 @@ export class TunnelPolicySource {
    * The list in a backup may lack machines that still run units, or have their former addresses.
    * So a known peer stays while it is a member, and during the hold the newer of two entries counts.
    */
-  #withKnownPeers(stored: readonly TunnelPeer[]): TunnelPeer[] {
+  #withKnownPeers(stored: readonly TunnelPeer[], known: readonly TunnelPeer[]): TunnelPeer[] {
     const { isStoreCurrent, mayBeMember } = this.#options;
-    const known = this.#policy?.peers ?? [];
     const candidates = isStoreCurrent()
       ? [...stored, ...known.filter(({ machine }) => mayBeMember(machine))]
       : [...stored, ...known].sort((a, b) => b.since - a.since);

@@ -90,7 +90,7 @@ export class TunnelController {
   }
 
   #whyUnitsWait(): string | null {
-    const wanted = this.#source.read();
+    const wanted = this.#source.refresh();
     if (wanted === null || (!this.#source.hasReadStore() && this.#options.hasReadAssignments()))
       return 'its settings have not been read from etcd yet';
     const outcome = this.#outcome;
@@ -107,7 +107,7 @@ export class TunnelController {
 
   async #pass(): Promise<void> {
     await this.#source.load();
-    const policy = this.#source.read();
+    const policy = this.#source.refresh();
     if (policy === null) return;
     const { log } = this.#options;
     const before = this.#outcome;

@@ -77,17 +77,51 @@ configure_device() {
   ip link set "$device" mtu 1280 up
 }
 
-# Each line begins with a priority. The exceptions are added before the rules that they limit.
+# Prints the routing rules that decide which packets take the tunnel, each with its priority first.
+#
+# Peers keep their usual addresses inside the tunnel, so the destination alone cannot decide that.
+# The kernel tries the rules in the order of their priorities. All conditions of one rule have to
+# hold, and there is no "or". So each exception is a rule of its own, which jumps over the lookup.
+#
+#   7450  Is it the probe of the tunnel?           yes: table 7454, always into the tunnel
+#           | no
+#   7451  Is it WireGuard itself, ssh, muster's    yes ------------------+
+#         own TLS, or a marked answer?                                   |
+#           | no                                                         |
+#   7452  Is its source the cluster address,       yes ---+              |
+#         or not chosen yet?                              |              |
+#           | no                                          |              |
+#   7453  Was it sent by this machine, and so      yes ---|--------------+
+#         from another of its addresses?                  |              |
+#           | no: forwarded, as for a container           |              |
+#   7454  (target of jumps) <-----------------------------+              |
+#           |                                                            |
+#   7455  Is it TCP, UDP, SCTP or ICMP, and does   yes: into the tunnel  |
+#         table 7453 have its destination?                               |
+#           | no                                                         |
+#   7459  (target of jumps) <--------------------------------------------+
+#           |
+#         the machine's ordinary routes
+#
+# The rules are the same in every stage. Only table 7453 changes: it is empty in the stage "accept",
+# and has a route to each peer afterwards. "iif lo" means that this machine has sent the packet.
+#
+# Each rule takes effect as soon as it is added. So the targets of the jumps are printed first, and
+# the lookup in table 7453 last, when all of its exceptions are in place.
 print_rules() {
   local ports number
   echo '7459 nop'
   echo '7454 nop'
+
   # The probe takes the tunnel in every stage.
   echo "7450 iif lo ipproto 6 sport $port dport 7450 lookup $probe_table"
   echo "7450 iif lo ipproto 6 sport 7450 dport $port lookup $probe_table"
+
+  # WireGuard's own packets carry the tunnel, and cannot go through it.
   echo "7451 ipproto 17 dport $port goto 7459"
   # A worker finds its new address by connecting a UDP socket to this port of a server.
   echo '7451 ipproto 17 dport 7450 goto 7459'
+  # ssh, muster's API and etcd are encrypted already, and have to work while the tunnel is broken.
   for ports in 22 7450-7452; do
     echo "7451 ipproto 6 dport $ports goto 7459"
     # Port 22 inside a container is not the machine's ssh.
@@ -95,14 +129,19 @@ print_rules() {
   done
   # Answers from other addresses, such as a floating one, go back the way that the request came.
   echo "7451 fwmark $outside_mark/$outside_mark goto 7459"
+
   echo "7452 from $own goto 7454"
   if [[ $family == -4 ]]; then
+    # A new connection looks up its route before it has a source address.
     echo '7452 from 0.0.0.0/32 goto 7454'
     echo '7453 iif lo goto 7459'
   else
+    # These two halves match every source address. A lookup that has none yet matches neither, and
+    # so reaches 7454 without a jump.
     echo '7453 iif lo from ::/1 goto 7459'
     echo '7453 iif lo from 8000::/1 goto 7459'
   fi
+
   # A rule for all protocols would break ARP under a strict rp_filter. ICMP errors quote payload.
   for number in 6 17 132 "$icmp"; do
     echo "7455 ipproto $number lookup $peer_table"
