@@ -34,9 +34,13 @@ test('an apply that moves a unit warns, and its old data are listed afterwards',
 });
 
 test('a unit that gets its directory with a move has left no data', async () => {
+  const runningUnits = () => Promise.all([1, 2].map((n) => cluster.machine(n).up()));
   await cluster.apply({ units: [service('db', 'v1', 'MachineID=m1')] });
+  expect(await runningUnits()).toEqual([['db.service'], []]);
+
   await cluster.apply({ units: [db('MachineID=m2')] });
   await cluster.clock.advance(10_000);
+  expect(await runningUnits()).toEqual([[], ['db.service']]);
   expect(await leftData()).toEqual([]);
 });
 

@@ -60,7 +60,7 @@ test('a unit moves to the only machine with its program, and shows the reason', 
   await cluster.destroy(['picky.service', 'x.service', 'y.service']);
 });
 
-test('status shows the last lines of a failed job, and the list of problems has none', async () => {
+test('status shows the last log lines of a failed job, but the list of problems leaves them out', async () => {
   const command = '/bin/sh -c "echo the repository is locked; sleep 0.5; exit 1"';
   await submit('dump.service', `[Service]\nType=oneshot\nExecStart=${command}\n`);
   await listed('dump.service', '1/FAILURE');
