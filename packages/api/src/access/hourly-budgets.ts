@@ -1,6 +1,6 @@
 import { formatBytes } from '@muster/core';
 import type { Clock } from '@muster/core';
-import type { ProjectByteBudget } from '../http/exchange.ts';
+import type { ProjectByteBudget } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 
 /** The bytes charged for each write, to cover its own records and those that it causes. */

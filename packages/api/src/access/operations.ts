@@ -6,13 +6,12 @@ import { createToken, renderToken, roleAndProjectOf, shortTokenId } from '@muste
 import type { RequesterAndTime } from '@muster/trust';
 import { addAuditFields } from '../http/audit.ts';
 import { requestOrigin } from '../http/caller.ts';
-import { serverApiUrls } from '../http/cluster-access.ts';
+import { serverApiUrls, serversOnlyMessage } from '../http/cluster-access.ts';
 import type { ClusterAuthServices } from '../http/cluster-access.ts';
 import { perServer } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { serversOnlyMessage } from '../http/permission.ts';
 import { validateBody, readValidJson } from '../v1/check-body.ts';
 import type { Operation, OperationsByPath } from '../v1/openapi.ts';
 import { snapshotWithProjectLimits } from './deployer-rights.ts';

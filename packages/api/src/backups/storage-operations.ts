@@ -7,9 +7,9 @@ import {
   backupStorageResponse,
 } from '@muster/protocol/schemas/backup-schemas';
 import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readSecretBody } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';

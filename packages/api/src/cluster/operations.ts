@@ -6,10 +6,10 @@ import {
   schedulerPolicyResponse,
 } from '@muster/protocol/schemas/policy-schemas';
 import * as requests from '@muster/protocol/schemas/requests';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { sendSnapshotBody, snapshotGetOperation, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { renderCluster, renderRebalance } from '../render/render.ts';

@@ -1,12 +1,13 @@
 import { InvalidInputError, maxCredentialBytes } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
-import { writeContextOf } from '../http/context.ts';
+import * as schemas from '@muster/protocol/schemas/discovery-schemas';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readSecretBody, readValidJson, validateBody } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
@@ -24,7 +25,6 @@ import {
   undoCredential,
 } from './write-credential.ts';
 import type { SetCredentialRequest } from './write-credential.ts';
-import * as schemas from '@muster/protocol/schemas/discovery-schemas';
 
 export const credentialOperations: OperationsByPath = {
   '/v1/credentials': {

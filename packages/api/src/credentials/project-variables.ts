@@ -2,7 +2,6 @@ import {
   ConflictError,
   fallbackOnError,
   InvalidInputError,
-  maxCredentialBytes,
   maxProjectVariables,
   mergeVariables,
   NotFoundError,
@@ -10,20 +9,13 @@ import {
   templateVariables,
   variableNamesIn,
   variableNeedsQuotes,
-  variableProblem,
   variablesSecretOf,
 } from '@muster/core';
+import type { UnitRegistry } from '@muster/core';
 import type { VariablesBody, VariablesPatch, VariablesWrittenBody } from '@muster/protocol';
-import * as schemas from '@muster/protocol/schemas/variable-schemas';
-import { writeContextOf } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
-import type { HttpExchange } from '../http/exchange.ts';
+import type { ProjectByteBudget, WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
-import { serversOnlyMessage } from '../http/permission.ts';
 import { retryOnConflict } from '../http/retry.ts';
-import { readSecretBody } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
-import { projectInPath } from '../v1/read-request.ts';
 import {
   composeVariablesMessage,
   storedVariableUse,
@@ -35,41 +27,12 @@ import { OutdatedValueError, setCredential, setCredentialAsDeployer } from './wr
 /** One writer wins in each round, so at least this many concurrent changes all succeed. */
 const maxAttempts = 20;
 
-export const variableOperations: OperationsByPath = {
-  '/v1/projects/{project}/variables': {
-    GET: {
-      deployers: 'project',
-      summary: 'Lists the names of the variables in the secret `PROJECT-env`.',
-      responses: { 200: schemas.variablesResponse },
-      errors: ['conflict', 'not-found'],
-      handle: listVariables,
-    },
-    PATCH: {
-      deployers: 'project',
-      summary: 'Merges variables into the secret `PROJECT-env`, also before the project exists.',
-      body: schemas.variablesPatchRequest,
-      responses: { 200: schemas.variablesWrittenResponse },
-      errors: ['conflict', 'not-found', 'older-version', 'refused', 'restore-held', 'store-full'],
-      handle: async (exchange, context) => {
-        const patch = await readPatch(exchange);
-        const attempt = () =>
-          changeVariables(exchange, context, patch).catch(
-            fallbackOnError(OutdatedValueError, null),
-          );
-        const written = await retryOnConflict(attempt, maxAttempts);
-        if (written !== null) return written;
-        throw new ConflictError('the variables are being changed by others, try again');
-      },
-    },
-  },
-};
+interface VariablesWriter extends WriteContext {
+  readonly isDeployer: boolean;
+  readonly budget: ProjectByteBudget | undefined;
+}
 
-async function listVariables(
-  exchange: HttpExchange,
-  { units, access }: ApiContext,
-): Promise<VariablesBody> {
-  if (access?.role === 'worker') throw new HttpError(403, 'forbidden', serversOnlyMessage);
-  const project = projectInPath(exchange);
+export async function listVariables(units: UnitRegistry, project: string): Promise<VariablesBody> {
   const use = storedVariableUse((await units.cluster()).snapshot(), project);
   const stored = await units.credentials.read(variablesSecretOf(project));
   if (stored === null && !use.hasUnits)
@@ -81,32 +44,25 @@ async function listVariables(
   };
 }
 
-async function readPatch(exchange: HttpExchange): Promise<VariablesPatch> {
-  const patch = await readSecretBody(
-    exchange,
-    schemas.variablesPatchRequest,
-    3 * maxCredentialBytes,
-  );
-  if (patch === null) {
-    throw new InvalidInputError(
-      'the body must be JSON with a list "variables", each with a "name" and a "value" that is a string or null',
-    );
-  }
-  for (const [index, { name, value }] of patch.variables.entries()) {
-    const problem = variableProblem(name, value ?? '');
-    if (problem !== null) throw new InvalidInputError(`variables[${index}] ${problem}`);
-  }
-  return patch;
+/** Merges a patch into the project's variables, and retries if they change meanwhile. */
+export async function changeVariables(
+  writer: VariablesWriter,
+  project: string,
+  patch: VariablesPatch,
+): Promise<VariablesWrittenBody> {
+  const attempt = () =>
+    tryChangeVariables(writer, project, patch).catch(fallbackOnError(OutdatedValueError, null));
+  const written = await retryOnConflict(attempt, maxAttempts);
+  if (written !== null) return written;
+  throw new ConflictError('the variables are being changed by others, try again');
 }
 
 /** @throws {OutdatedValueError} if the secret changes between the read and the write */
-async function changeVariables(
-  exchange: HttpExchange,
-  context: ApiContext,
+async function tryChangeVariables(
+  { units, origin, isDeployer, budget }: VariablesWriter,
+  project: string,
   { variables, isImport = false, restart = true, keepPrevious = true }: VariablesPatch,
 ): Promise<VariablesWrittenBody> {
-  const { units, origin } = writeContextOf(exchange, context);
-  const project = projectInPath(exchange);
   const secret = variablesSecretOf(project);
   const use = storedVariableUse((await units.cluster()).snapshot(), project);
   const stored = await units.credentials.read(secret);
@@ -143,9 +99,9 @@ async function changeVariables(
     keepsPrevious: keepPrevious,
     editedRevision: stored?.credential.modRevision ?? 0,
   };
-  const written = await (exchange.caller.project === undefined
-    ? setCredential(units, write)
-    : setCredentialAsDeployer(units, project, write, exchange.budget));
+  const written = await (isDeployer
+    ? setCredentialAsDeployer(units, project, write, budget)
+    : setCredential(units, write));
   const assigned = differing.filter((name) => changes.get(name) !== null);
   return {
     ...written,

@@ -4,8 +4,9 @@ import { hasProjectPrefix } from '@muster/core/confinement';
 import { isGeneratedBackupSecret, keptCredentials } from '@muster/core/recovery';
 import { isProxyCredential } from '@muster/core/routes';
 import type { CredentialWrittenBody } from '@muster/protocol';
+import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
-import type { ProjectByteBudget } from '../http/exchange.ts';
+import type { ProjectByteBudget } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { assertOtherPassword } from './backup-secrets.ts';
@@ -16,7 +17,6 @@ import {
 } from './credential-uses.ts';
 import { checkEnvironmentValue, droppedVariableWarnings } from './environment-files.ts';
 import { assertValidRoutePasswords, normalizeProxyCredential } from './proxy-values.ts';
-import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 
 const maxNamedUnits = 10;
 

@@ -3,9 +3,9 @@ import type { ExecRequest } from '@muster/core';
 import { ContactLostError, DataStepRunner } from '@muster/data';
 import type { DataScript, DataSteps } from '@muster/data';
 import type { ExecsStoppedBody, ExecTargetBody } from '@muster/protocol';
-import { stopRuns } from '../runs/operations.ts';
 import { connectToRunner } from '../runs/reach-runner.ts';
 import type { RemoteRunContext } from '../runs/reach-runner.ts';
+import { stopRuns } from '../runs/stop-runs.ts';
 
 /** How the leader reaches the machines of a move or restore. The simulation replaces it. */
 export interface DataMachines {

@@ -21,7 +21,7 @@ import {
   dataRestoreQuery,
 } from '@muster/protocol/schemas/data-schemas';
 import { addAuditFields } from '../http/audit.ts';
-import { writeContextOf } from '../http/context.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson, validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';

@@ -50,3 +50,6 @@ export function serverApiUrls(holders: Iterable<Identity>, access: ClusterAuthSe
   });
   return [...new Set(urls)].sort();
 }
+
+export const serversOnlyMessage =
+  'this machine is a worker, and only servers do this: run it on a server, or use "musterctl login"';

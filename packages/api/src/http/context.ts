@@ -25,10 +25,7 @@ import type {
 } from '@muster/core/recovery';
 import type { LocalTraffic } from '@muster/core/routes';
 import type { AlertTestResultBody, MachineDetailsBody } from '@muster/protocol';
-import { requestOrigin } from './caller.ts';
-import type { ClientCertificate } from './caller.ts';
 import type { ClusterAuthServices } from './cluster-access.ts';
-import type { HttpExchange } from './exchange.ts';
 import type { PeerContext } from './peers.ts';
 
 /** Reports the health of the servers and of the members of etcd. */
@@ -82,7 +79,11 @@ export interface LocalEtcdStatusApi {
   /** @throws {InvalidInputError} if the signature is wrong */
   take(notice: SignedRestoreNotice): Promise<RestoreNoticeOutcome>;
   /** Whether this machine has heard that the certificate is revoked. */
-  isRevoked(certificate: Pick<ClientCertificate, 'name' | 'generation' | 'expiresAt'>): boolean;
+  isRevoked(certificate: {
+    readonly name: string;
+    readonly generation: number;
+    readonly expiresAt: number;
+  }): boolean;
 }
 
 /** Sends a test message to each target. Returns an empty list if notifications are off. */
@@ -173,11 +174,8 @@ export interface WriteContext {
 /** A write context that can check a change against the scheduler's rules first. */
 export type PlanningWriteContext = WriteContext & { readonly explainer: PlacementExplainer };
 
-export function writeContextOf(
-  { req, signal }: HttpExchange,
-  context: ApiContext,
-): PlanningWriteContext {
-  const { units, explainer, self, clock } = context;
-  const origin = requestOrigin(req, self.hostname, clock.now());
-  return { units, explainer, clock, signal, origin };
+/** Counts the bytes that a project is about to store. */
+export interface ProjectByteBudget {
+  /** @throws {HttpError} `over-budget`, in which case the bytes are not counted */
+  spend(store: 'etcd' | 'files', bytes: number): void;
 }

@@ -4,14 +4,9 @@ import { HistoryCompactedError, MusterError } from '@muster/core';
 import { pickDefined } from '@muster/protocol';
 import type { ErrorBody } from '@muster/protocol';
 import type { Caller } from './caller.ts';
+import type { ProjectByteBudget } from './context.ts';
 import { HttpError, UnitsRefusedError } from './http-error.ts';
 import type { BodyMemoryLimit } from './request-body.ts';
-
-/** Counts the bytes that a project is about to store. */
-export interface ProjectByteBudget {
-  /** @throws {HttpError} `over-budget`, in which case the bytes are not counted */
-  spend(store: 'etcd' | 'files', bytes: number): void;
-}
 
 /** An HTTP request with its response, as route handlers get it. */
 export interface HttpExchange {

@@ -14,10 +14,8 @@ import type {
 } from '@muster/core';
 import { shorten } from '@muster/protocol/schemas/quoted';
 import { machineDnsName } from '@muster/trust';
-import { sendStream } from './exchange.ts';
-import type { HttpExchange } from './exchange.ts';
+import { serversOnlyMessage } from './cluster-access.ts';
 import { HttpError } from './http-error.ts';
-import { serversOnlyMessage } from './permission.ts';
 
 /** A CA, a certificate and its key as PEM texts, not as file names. */
 export interface TlsMaterial {
@@ -154,19 +152,6 @@ async function* bodyOf(response: IncomingMessage): AsyncGenerator<Uint8Array> {
   } finally {
     response.destroy();
   }
-}
-
-/** Answers a request with the response of another machine to a GET request for `path`. */
-export async function proxyToPeer(
-  exchange: HttpExchange,
-  context: PeerContext & { readonly units: UnitRegistry },
-  { machine, path, follow = false }: { machine: string; path: string; follow?: boolean },
-): Promise<void> {
-  const known = (await context.machinesInOutage?.())?.find(({ id }) => id === machine);
-  const apiUrl = known?.apiUrl ?? (await findPeerApiUrl(machine, context.units));
-  const { signal } = exchange;
-  const { body, ...head } = await getFromPeer(context, { machine, apiUrl, path, signal });
-  await sendStream(exchange, body, { ...head, follow });
 }
 
 export function peerUnreachableError(message: string, cause?: unknown): HttpError {

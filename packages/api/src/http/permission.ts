@@ -1,5 +1,6 @@
 import type { AccessRole, MachineRole } from '@muster/core';
 import type { Caller } from './caller.ts';
+import { serversOnlyMessage } from './cluster-access.ts';
 
 /** Where a request names its project. `access/deployer-scopes.ts` has the check for each scope. */
 export type ProjectNameSource =
@@ -38,9 +39,6 @@ export interface EndpointAccessRule {
   /** The operation starts, stops or moves units, so the hold after a restore refuses it. */
   readonly changesUnits?: true;
 }
-
-export const serversOnlyMessage =
-  'this machine is a worker, and only servers do this: run it on a server, or use "musterctl login"';
 
 export function isMutatingRequest(method: string, { isReadOnly }: EndpointAccessRule): boolean {
   return method !== 'GET' && method !== 'HEAD' && isReadOnly !== true;

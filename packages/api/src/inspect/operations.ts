@@ -8,8 +8,8 @@ import type { ApiContext } from '../http/context.ts';
 import { sendStream } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { proxyToPeer } from '../http/peers.ts';
 import { projectScopedContext } from '../http/project-scoped-context.ts';
+import { proxyToPeer } from '../http/proxy-to-peer.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import {

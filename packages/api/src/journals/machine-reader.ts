@@ -11,8 +11,8 @@ import type {
 import { localJournalLine } from '@muster/protocol/schemas/journal-schemas';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
+import { matchesSchema } from '../http/matches-schema.ts';
 import { apiUrlOf, getFromPeer } from '../http/peers.ts';
-import { matchesSchema } from '../v1/check-body.ts';
 import { streamLocalJournal, maxJournalEntryLength } from './local-journal.ts';
 import type { UnitDepartureTimes } from './sources.ts';
 

@@ -1,8 +1,8 @@
 import type { LimitsRequest } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/limits-schemas';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';

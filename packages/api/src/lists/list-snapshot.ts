@@ -1,10 +1,11 @@
-import { linkSignals, tryOrNull } from '@muster/core';
-import type { Clock, ClusterSnapshot, ClusterView } from '@muster/core';
+import { tryOrNull } from '@muster/core';
+import type { ClusterSnapshot, ClusterView } from '@muster/core';
 import { longPollTimeoutMs } from '@muster/protocol';
+import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { viewCatchUpTimeoutMs } from '../http/retry.ts';
+import { waitForView } from '../http/wait-for-view.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
-import type { ApiContext } from '../http/context.ts';
 
 /** Returns the snapshot for a list, after any wait for `afterRevision` or `newerThan`. */
 export async function snapshotForRequest(
@@ -25,25 +26,6 @@ export async function etcdOutageField(
 ): Promise<{ readonly silentSince?: number }> {
   const silentSince = (await context.units.cluster()).silentSince();
   return silentSince === null ? {} : { silentSince };
-}
-
-/** Resolves when `isDone` holds, which is checked at each change, or after `timeoutMs` or an abort. */
-export async function waitForView(
-  view: ClusterView,
-  isDone: () => boolean,
-  timeoutMs: number,
-  { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },
-): Promise<void> {
-  const done = new AbortController();
-  const over = linkSignals([done.signal, signal]);
-  const check = (): void => {
-    if (isDone()) done.abort();
-  };
-  const unsubscribe = view.onChange(check);
-  check();
-  await clock.sleep(timeoutMs, over.signal);
-  unsubscribe();
-  over.unlink();
 }
 
 /** Returns Infinity if there is no snapshot, which ends the wait so that the error is reported. */

@@ -13,11 +13,11 @@ import {
 } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
 import { revokeCertificates } from '../access/revoke.ts';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import {
   incrementalListHandler,
   sendSnapshotBody,
@@ -28,8 +28,8 @@ import {
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { renderAbsentMachines, renderBrake } from '../render/absent-machines.ts';
 import { machineDrainBlocker, renderDrainProgress, renderMoves } from '../render/drain.ts';
-import { renderMachines } from '../render/render.ts';
 import { renderLeftData } from '../render/left-data.ts';
+import { renderMachines } from '../render/render.ts';
 import { validateQuery, readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import {
@@ -38,8 +38,8 @@ import {
   readMetadataPatch,
   unitNameInPath,
 } from '../v1/read-request.ts';
-import { machineNamesWithoutEtcd, renderMachineNames } from './machine-names.ts';
 import { assertNoRunningDataOperation } from './data-operation-refusal.ts';
+import { machineNamesWithoutEtcd, renderMachineNames } from './machine-names.ts';
 import { requestUnitMove } from './move-unit.ts';
 import { renderPins } from './pins.ts';
 import { planDataMove } from './plan-data-move.ts';

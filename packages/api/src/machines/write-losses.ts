@@ -4,7 +4,7 @@ import type { MachineForgottenBody, MachinesDeclaredLostBody } from '@muster/pro
 import type { WriteContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../http/retry.ts';
-import { waitForView } from '../lists/list-snapshot.ts';
+import { waitForView } from '../http/wait-for-view.ts';
 import { isMachineAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
 import { stickyPinsOnMachine } from './pins.ts';
 

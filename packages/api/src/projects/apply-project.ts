@@ -35,7 +35,7 @@ import { protectBundlesFromGc } from '../files/check-texts.ts';
 import { assetMergeKey } from '../files/merge-assets.ts';
 import type { AssetMerge, MergedAssetBundles } from '../files/merge-assets.ts';
 import { assertFeatureSupported } from '../http/assert-supported.ts';
-import type { ProjectByteBudget } from '../http/exchange.ts';
+import type { ProjectByteBudget } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { dateOlderLimits } from '../limits/write-limits.ts';
@@ -45,6 +45,7 @@ import { CachingUnitFileParser } from '../units/check-requests.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 import { draftRevision } from './draft.ts';
 import type { RevisionDraft } from './draft.ts';
+import { withLeftDataWarnings } from './left-data-warnings.ts';
 import { hasUnitsOf, wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
@@ -58,7 +59,6 @@ import {
 import { storeGeneratedSecrets } from './store-secrets.ts';
 import { describeUnitChanges, hashPlanActions } from './unit-changes.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
-import { withLeftDataWarnings } from './left-data-warnings.ts';
 
 export interface ProjectApplyContext {
   readonly units: UnitRegistry;

@@ -1,10 +1,10 @@
 import * as schemas from '@muster/protocol/schemas/project-schemas';
 import { storeMergedAssets } from '../files/merge-assets.ts';
 import type { AssetMerge } from '../files/merge-assets.ts';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { withSystemdWarnings } from '../units/lint-units.ts';
 import { readValidJson } from '../v1/check-body.ts';

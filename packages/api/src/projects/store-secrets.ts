@@ -3,7 +3,7 @@ import { unitDnsNames } from '@muster/core';
 import type { ClusterSnapshot, Origin, UnitRegistry } from '@muster/core';
 import { createSelfSignedPair } from '@muster/trust';
 import { assertDeployerMayWrite } from '../credentials/write-credential.ts';
-import type { ProjectByteBudget } from '../http/exchange.ts';
+import type { ProjectByteBudget } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import type { RevisionDraft } from './draft.ts';

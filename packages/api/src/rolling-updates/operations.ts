@@ -1,8 +1,8 @@
 import * as schemas from '@muster/protocol/schemas/change-responses';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { projectInPath, unitNameInPath } from '../v1/read-request.ts';

@@ -6,10 +6,10 @@ import {
   routeCaResponse,
   routesResponse,
 } from '@muster/protocol/schemas/route-responses';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
 import { peerUnreachableError } from '../http/peers.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { retryCertificateOrder } from './retry-order.ts';

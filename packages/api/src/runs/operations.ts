@@ -1,14 +1,6 @@
-import { setMaxListeners } from 'node:events';
 import * as Type from '@sinclair/typebox';
-import {
-  forEachLimited,
-  InvalidInputError,
-  knowsFeature,
-  messageOf,
-  NotFoundError,
-} from '@muster/core';
+import { InvalidInputError, knowsFeature } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
-import type { ExecsStoppedBody } from '@muster/protocol';
 import {
   localExecsQuery,
   localExecsStoppedResponse,
@@ -17,18 +9,19 @@ import {
   execTargetResponse,
 } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { assertHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { unitNameInPath } from '../v1/read-request.ts';
-import { candidateUnitNames, chooseCopyForRun, resolveRunTarget } from './choose-place.ts';
-import { connectToRunner, isTooOldForRuns, peerClientOf } from './reach-runner.ts';
-import type { RemoteRunStarter, RemoteRunContext } from './reach-runner.ts';
+import { chooseCopyForRun } from './choose-place.ts';
+import { connectToRunner } from './reach-runner.ts';
+import type { RemoteRunStarter } from './reach-runner.ts';
 import { serveRunChannel } from './serve-run.ts';
+import { stopRuns } from './stop-runs.ts';
 
 /** Limits the command in an audit line, because journald splits long lines. */
 const maxAuditedLength = 8000;
@@ -168,51 +161,4 @@ function programOf({ work }: ExecRequest): string | null {
   if (!('words' in work)) return null;
   const [program = ''] = work.words.find((word) => !word.includes('='))?.split(/\s/) ?? [];
   return program.slice(0, maxProgramLength) || 'env';
-}
-
-const machinesAtOnce = 32;
-
-/** Stops a unit's runs on all machines, because a run stays when its unit moves or is destroyed. */
-export async function stopRuns(
-  context: RemoteRunContext,
-  { name, only }: { readonly name: string; readonly only: string | undefined },
-  signal: AbortSignal,
-): Promise<ExecsStoppedBody> {
-  const snapshot = (await context.units.cluster()).snapshot();
-  const found = resolveRunTarget(snapshot, name);
-  const holders = (found?.units ?? []).flatMap((unit) => [
-    ...(snapshot.assignments.get(unit)?.keys() ?? []),
-  ]);
-  const machines = new Set(only === undefined ? [...holders, ...snapshot.machines.keys()] : [only]);
-  const stopped: ExecsStoppedBody['stopped'][number][] = [];
-  const failed: ExecsStoppedBody['failed'][number][] = [];
-  // Node would warn about more than ten listeners of one signal.
-  setMaxListeners(0, signal);
-  await forEachLimited([...machines], machinesAtOnce, async (machine) => {
-    const on = { machine, hostname: snapshot.machines.get(machine)?.hostname ?? machine };
-    try {
-      for (const each of found === null ? candidateUnitNames(name) : [found.name]) {
-        for (const unit of await stopOn(context, machine, each, signal))
-          stopped.push({ ...on, unit });
-      }
-    } catch (error) {
-      failed.push({ ...on, reason: messageOf(error) });
-    }
-  });
-  if (found !== null || stopped.length + failed.length > 0) return { stopped, failed };
-  throw new NotFoundError(`unit "${name}" does not exist`);
-}
-
-async function stopOn(
-  context: RemoteRunContext,
-  machine: string,
-  unit: string,
-  signal: AbortSignal,
-): Promise<readonly string[]> {
-  if (machine === context.self.machineId) return context.runner?.stop(unit) ?? [];
-  const peer = await peerClientOf(context, machine);
-  return peer.stopLocalRuns(unit, signal).catch(async (error: unknown) => {
-    if (await isTooOldForRuns(peer, error)) return [];
-    throw error;
-  });
 }

@@ -6,10 +6,10 @@ import {
   serversResponse,
 } from '@muster/protocol/schemas/server-responses';
 import { addAuditFields } from '../http/audit.ts';
+import { serversOnlyMessage } from '../http/cluster-access.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
-import { serversOnlyMessage } from '../http/permission.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const etcdServerOperations: OperationsByPath = {

@@ -1,21 +1,22 @@
 import { closestWordWithin, NotFoundError, shortList } from '@muster/core';
-import type { ClusterSnapshot, UnitExplanation } from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer, UnitExplanation } from '@muster/core';
 import { isRestorePending, keptCopiesOf, keptCopyDifference } from '@muster/core/recovery';
 import type { PlacementExplainBody, UnitsDryRunBody, UnitsDryRunRequest } from '@muster/protocol';
-import type { ApiContext, PlanningWriteContext } from '../http/context.ts';
-import type { HttpExchange } from '../http/exchange.ts';
-import { snapshotForRequest, etcdOutageField } from '../lists/list-snapshot.ts';
-import { unitNameInPath } from '../v1/read-request.ts';
+import type { PlanningWriteContext } from '../http/context.ts';
 import { dryRunUnits } from './write-units.ts';
 
-/** Explains a unit's placement from this musterd's own snapshot, so it works without a leader. */
-export async function serveExplanation(exchange: HttpExchange, context: ApiContext) {
-  const name = unitNameInPath(exchange);
-  const snapshot = await snapshotForRequest(exchange, context);
-  const explanation = withRestoreNotes(snapshot, name, context.explainer.explain(snapshot, name));
+/**
+ * Explains a unit's placement from a snapshot, so it works without a leader.
+ * @throws {NotFoundError} if the unit has neither a record nor a kept copy
+ */
+export function explainUnit(
+  explainer: PlacementExplainer,
+  snapshot: ClusterSnapshot,
+  name: string,
+): PlacementExplainBody {
+  const explanation = withRestoreNotes(snapshot, name, explainer.explain(snapshot, name));
   if (explanation === null) throw new NotFoundError(notFoundMessage(name, snapshot));
-  const body: PlacementExplainBody = { revision: snapshot.revision, ...explanation };
-  return { ...body, ...(await etcdOutageField(context)) };
+  return { revision: snapshot.revision, ...explanation };
 }
 
 export async function planUnits(

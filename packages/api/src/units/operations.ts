@@ -13,13 +13,14 @@ import * as schemas from '@muster/protocol/schemas/unit-responses';
 import { waitProgressLine } from '@muster/protocol/schemas/wait-line';
 import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
 import { addAuditUnits } from '../http/audit.ts';
-import { writeContextOf } from '../http/context.ts';
 import type { ApiContext } from '../http/context.ts';
 import { sendJson, jsonLines } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
+import { writeContextOf } from '../http/write-context.ts';
 import { incrementalListHandler, snapshotRead } from '../lists/list-handlers.ts';
+import { etcdOutageField, snapshotForRequest } from '../lists/list-snapshot.ts';
 import { renderStates, renderUnitDetail, renderUnits } from '../render/render.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import {
@@ -32,7 +33,7 @@ import {
 } from '../v1/read-request.ts';
 import { destroyUnits } from './destroy-units.ts';
 import { waitByDirectPolling } from './direct-polling.ts';
-import { planUnits, serveExplanation } from './explain-units.ts';
+import { explainUnit, planUnits } from './explain-units.ts';
 import { restoreHoldField } from './held-requests.ts';
 import { writeAndLintUnits } from './lint-units.ts';
 import { waitForUnits } from './wait.ts';
@@ -145,7 +146,12 @@ export const unitOperations: OperationsByPath = {
       summary: 'Explains why a unit is on its machines, or on none.',
       responses: { 200: schemas.placementExplainResponse },
       errors: ['not-found'],
-      handle: serveExplanation,
+      handle: async (exchange, context) => {
+        const name = unitNameInPath(exchange);
+        const snapshot = await snapshotForRequest(exchange, context);
+        const explanation = explainUnit(context.explainer, snapshot, name);
+        return { ...explanation, ...(await etcdOutageField(context)) };
+      },
     },
   },
   '/v1/states': {

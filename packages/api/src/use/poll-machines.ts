@@ -6,9 +6,9 @@ import type { UsageBody } from '@muster/protocol';
 import type { BodyOf } from '@muster/protocol/schemas/schema';
 import type { ApiContext } from '../http/context.ts';
 import { HttpError } from '../http/http-error.ts';
+import { matchesSchema } from '../http/matches-schema.ts';
 import { getFromPeer } from '../http/peers.ts';
 import type { PeerContext } from '../http/peers.ts';
-import { matchesSchema } from '../v1/check-body.ts';
 
 export type Poller = PeerContext & Pick<ApiContext, 'clock' | 'self'>;
 

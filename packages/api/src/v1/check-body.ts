@@ -1,11 +1,11 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
 import { Errors, ValueErrorType } from '@sinclair/typebox/errors';
 import type { ValueError } from '@sinclair/typebox/errors';
-import { Check } from '@sinclair/typebox/value';
 import { fallbackOnError, InvalidInputError } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { BodyOf, ValidationMessages } from '@muster/protocol/schemas/schema';
 import type { HttpExchange } from '../http/exchange.ts';
+import { matchesSchema } from '../http/matches-schema.ts';
 import { readJson } from '../http/request-body.ts';
 
 type Schema = TSchema & ValidationMessages;
@@ -30,10 +30,6 @@ export function validateBody<S extends TSchema>(
 export function validateQuery<S extends TObject>(schema: S, query: URLSearchParams): BodyOf<S> {
   const names = Object.keys(schema.properties).filter((name) => query.has(name));
   return validateBody(schema, Object.fromEntries(names.map((name) => [name, query.get(name)])));
-}
-
-export function matchesSchema<S extends TSchema>(schema: S, body: unknown): body is BodyOf<S> {
-  return Check(schema, body);
 }
 
 /**

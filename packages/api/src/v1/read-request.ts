@@ -16,7 +16,8 @@ import {
   waitRequest,
 } from '@muster/protocol/schemas/requests';
 import type { HttpExchange } from '../http/exchange.ts';
-import { validateBody, validateQuery, matchesSchema } from './check-body.ts';
+import { matchesSchema } from '../http/matches-schema.ts';
+import { validateBody, validateQuery } from './check-body.ts';
 
 /*
  * Each function reads a body, a query or a part of the path. It throws {InvalidInputError} with one

@@ -1,0 +1,61 @@
+import { InvalidInputError, maxCredentialBytes, variableProblem } from '@muster/core';
+import type { VariablesPatch } from '@muster/protocol';
+import * as schemas from '@muster/protocol/schemas/variable-schemas';
+import { serversOnlyMessage } from '../http/cluster-access.ts';
+import type { HttpExchange } from '../http/exchange.ts';
+import { HttpError } from '../http/http-error.ts';
+import { writeContextOf } from '../http/write-context.ts';
+import { readSecretBody } from '../v1/check-body.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
+import { projectInPath } from '../v1/read-request.ts';
+import { changeVariables, listVariables } from './project-variables.ts';
+
+export const variableOperations: OperationsByPath = {
+  '/v1/projects/{project}/variables': {
+    GET: {
+      deployers: 'project',
+      summary: 'Lists the names of the variables in the secret `PROJECT-env`.',
+      responses: { 200: schemas.variablesResponse },
+      errors: ['conflict', 'not-found'],
+      handle: async (exchange, { units, access }) => {
+        if (access?.role === 'worker') throw new HttpError(403, 'forbidden', serversOnlyMessage);
+        return listVariables(units, projectInPath(exchange));
+      },
+    },
+    PATCH: {
+      deployers: 'project',
+      summary: 'Merges variables into the secret `PROJECT-env`, also before the project exists.',
+      body: schemas.variablesPatchRequest,
+      responses: { 200: schemas.variablesWrittenResponse },
+      errors: ['conflict', 'not-found', 'older-version', 'refused', 'restore-held', 'store-full'],
+      handle: async (exchange, context) => {
+        const patch = await readPatch(exchange);
+        const { caller, budget } = exchange;
+        const writer = {
+          ...writeContextOf(exchange, context),
+          isDeployer: caller.project !== undefined,
+          budget,
+        };
+        return changeVariables(writer, projectInPath(exchange), patch);
+      },
+    },
+  },
+};
+
+async function readPatch(exchange: HttpExchange): Promise<VariablesPatch> {
+  const patch = await readSecretBody(
+    exchange,
+    schemas.variablesPatchRequest,
+    3 * maxCredentialBytes,
+  );
+  if (patch === null) {
+    throw new InvalidInputError(
+      'the body must be JSON with a list "variables", each with a "name" and a "value" that is a string or null',
+    );
+  }
+  for (const [index, { name, value }] of patch.variables.entries()) {
+    const problem = variableProblem(name, value ?? '');
+    if (problem !== null) throw new InvalidInputError(`variables[${index}] ${problem}`);
+  }
+  return patch;
+}

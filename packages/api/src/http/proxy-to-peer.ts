@@ -1,0 +1,18 @@
+import type { UnitRegistry } from '@muster/core';
+import { sendStream } from './exchange.ts';
+import type { HttpExchange } from './exchange.ts';
+import { findPeerApiUrl, getFromPeer } from './peers.ts';
+import type { PeerContext } from './peers.ts';
+
+/** Answers a request with the response of another machine to a GET request for `path`. */
+export async function proxyToPeer(
+  exchange: HttpExchange,
+  context: PeerContext & { readonly units: UnitRegistry },
+  { machine, path, follow = false }: { machine: string; path: string; follow?: boolean },
+): Promise<void> {
+  const known = (await context.machinesInOutage?.())?.find(({ id }) => id === machine);
+  const apiUrl = known?.apiUrl ?? (await findPeerApiUrl(machine, context.units));
+  const { signal } = exchange;
+  const { body, ...head } = await getFromPeer(context, { machine, apiUrl, path, signal });
+  await sendStream(exchange, body, { ...head, follow });
+}

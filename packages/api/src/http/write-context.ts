@@ -1,0 +1,12 @@
+import { requestOrigin } from './caller.ts';
+import type { ApiContext, PlanningWriteContext } from './context.ts';
+import type { HttpExchange } from './exchange.ts';
+
+export function writeContextOf(
+  { req, signal }: HttpExchange,
+  context: ApiContext,
+): PlanningWriteContext {
+  const { units, explainer, self, clock } = context;
+  const origin = requestOrigin(req, self.hostname, clock.now());
+  return { units, explainer, clock, signal, origin };
+}
