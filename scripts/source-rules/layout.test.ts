@@ -15,7 +15,9 @@ const order: Readonly<Record<string, string>> = {
   protocol: 'schemas',
   files: 'stream disk store',
   'cluster-backup': '',
-  api: 'http v1 lists access listen render names timers limits firewall encryption routes credentials files rolling-updates units projects machines use updates servers backups restores runs data local cluster problems notify inspect journals events fleet',
+  control:
+    'common access render limits firewall routes credentials files rolling-updates units projects machines use updates backups runs data cluster problems',
+  api: 'http v1 lists access listen names timers limits firewall encryption routes credentials files rolling-updates units projects machines use updates servers backups restores runs data local cluster problems notify inspect journals events fleet',
   host: 'runtime config state-files machine',
   provision: 'names credentials files probes',
   network: 'nftables isolation firewall encryption',

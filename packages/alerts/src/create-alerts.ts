@@ -1,5 +1,5 @@
-import { findClusterProblems } from '@muster/api';
-import type { TestWebhookSender } from '@muster/api';
+import type { TestWebhookSender } from '@muster/control/common/context';
+import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { isRecoveringFromUpdate, machineDisplayNames, snapshotOrNull } from '@muster/core';
 import type {
   AccessRegistry,
@@ -12,6 +12,7 @@ import type {
 import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerStatusCache } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
+import { absentMachineProblems, isBeingReplaced } from './absent-machines.ts';
 import { MajorityAlerts } from './majority-alerts.ts';
 import type { AlertingServer } from './majority-alerts.ts';
 import { emptyAlertState } from './plan-changes.ts';
@@ -20,7 +21,6 @@ import { runAlertLoop } from './reporter.ts';
 import { createAlertSender } from './sender.ts';
 import type { AlertSenderOptions } from './sender.ts';
 import { groupProblemsBySubject, replaceServerNamesWithIds } from './subjects.ts';
-import { absentMachineProblems, isBeingReplaced } from './absent-machines.ts';
 
 interface AlertsOptions extends Pick<AlertSenderOptions, 'runUnit'>, ClockAndLog {
   readonly units: UnitRegistry;

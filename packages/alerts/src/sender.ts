@@ -1,5 +1,5 @@
-import type { UnitCommandRequest } from '@muster/api';
 import { httpRequestOnce } from '@muster/client';
+import type { UnitCommandRequest } from '@muster/control/runs/run-own-command';
 import { messageOf } from '@muster/core';
 import type {
   AlertEvent,

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer } from 'node:tls';
 import { createApiClient } from '@muster/client';
+import type { TlsMaterial } from '@muster/control/common/peers';
 import { ConflictError } from '@muster/core';
 import type { AccessRole } from '@muster/core';
 import type { ServerHealth } from '@muster/core/recovery';
@@ -21,7 +22,6 @@ import {
 import { splitJoinToken, readAuthorities } from '../../trust/src/tokens.ts';
 import { certificateStartOf, certificateExpiryOf, isRenewalDue } from '../../trust/src/validity.ts';
 import { createSigningRequest } from '../../trust/src/x509.ts';
-import type { TlsMaterial } from './http/peers.ts';
 import { routedFile } from './testing/routed-files.ts';
 import { firstId, statusAt, TrustedCluster } from './testing/trusted-cluster.ts';
 

@@ -1,4 +1,5 @@
 import * as Type from '@sinclair/typebox';
+import type { ApiContext, PrometheusExporter } from '@muster/control/common/context';
 import { recordVersion } from '@muster/core';
 import type { VersionBody } from '@muster/protocol';
 import { versionResponse } from '@muster/protocol/schemas/cluster-responses';
@@ -13,7 +14,6 @@ import { encryptionOperations } from './encryption/operations.ts';
 import { eventOperations } from './events/operations.ts';
 import { fileOperations } from './files/operations.ts';
 import { firewallOperations } from './firewall/operations.ts';
-import type { ApiContext, PrometheusExporter } from './http/context.ts';
 import { sendJson } from './http/exchange.ts';
 import type { HttpExchange } from './http/exchange.ts';
 import type { ApiRoute } from './http/router.ts';

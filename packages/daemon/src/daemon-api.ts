@@ -1,8 +1,11 @@
-import { collectCopyTraffic, createApiServer, createPeers, formatListenAddress } from '@muster/api';
-import type { ApiServer, ApiServerOptions, InheritedSocket, Peers, TlsMaterial } from '@muster/api';
+import { createApiServer, formatListenAddress } from '@muster/api';
+import type { ApiServer, ApiServerOptions, InheritedSocket } from '@muster/api';
+import { createPeers } from '@muster/control/common/peers';
+import type { Peers, TlsMaterial } from '@muster/control/common/peers';
+import { collectCopyTraffic } from '@muster/control/use/collect-traffic';
 import type { ClusterSnapshot } from '@muster/core';
-import type { Config } from '@muster/host';
 import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
+import type { Config } from '@muster/host';
 
 interface DaemonApiOptions extends Omit<ApiServerOptions, 'peers'> {
   readonly inherited: readonly InheritedSocket[];

@@ -1,6 +1,6 @@
 import { join } from 'node:path';
-import { HttpError } from '@muster/api';
-import type { ApiServerOptions } from '@muster/api';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
 import { ReconcileLoop } from '@muster/core';
 import type { Log, UnitRegistry } from '@muster/core';
 import type { BundleProvider, ServedBundles } from '@muster/core/files';
@@ -37,7 +37,7 @@ export interface BackupApiDependencies extends StoreOptions {
 }
 
 interface FullBackups {
-  readonly apiOptions: Pick<ApiServerOptions, 'backups' | 'claimBackupStorage'>;
+  readonly apiOptions: Pick<ApiContext, 'backups' | 'claimBackupStorage'>;
   /** Returns the loop that copies backups to the backup storage. Only servers have it. */
   readonly createOffsiteLoop?: (units: UnitRegistry, isLeading: () => boolean) => ReconcileLoop;
 }

@@ -1,4 +1,4 @@
-import type { ApiMetricsObserver } from '@muster/api';
+import type { ApiMetricsObserver } from '@muster/control/common/request-observer';
 import type { MetricFactory } from './metric-factory.ts';
 
 export function apiMetrics(factory: MetricFactory): ApiMetricsObserver {

@@ -1,16 +1,3 @@
-import { NotFoundError } from '@muster/core';
-import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { isProjectOwnedName, projectNamePrefix } from '@muster/core/confinement';
-import { projectApplyRequest } from '@muster/protocol/schemas/project-schemas';
-import { quoted } from '@muster/protocol/schemas/quoted';
-import type { ApiContext } from '../http/context.ts';
-import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
-import { isMutatingRequest } from '../http/permission.ts';
-import type { ProjectNameSource, EndpointAccessRule } from '../http/permission.ts';
-import { peekJsonBody } from '../http/request-body.ts';
-import { validateBody } from '../v1/check-body.ts';
-import { readDestroyRequest, readUnitsRequest } from '../v1/read-request.ts';
 import {
   isFileConfinedToProject,
   projectNotConfinedError,
@@ -18,8 +5,21 @@ import {
   snapshotWithProjectLimits,
   bundleDigestsOfProject,
   wasUnitOnMachine,
-} from './deployer-rights.ts';
-import { budgetBytesPerWrite, DeployerWriteBudgets } from './hourly-budgets.ts';
+} from '@muster/control/access/deployer-rights';
+import { budgetBytesPerWrite, DeployerWriteBudgets } from '@muster/control/access/hourly-budgets';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { NotFoundError } from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { isProjectOwnedName, projectNamePrefix } from '@muster/core/confinement';
+import { projectApplyRequest } from '@muster/protocol/schemas/project-schemas';
+import { quoted } from '@muster/protocol/schemas/quoted';
+import type { HttpExchange } from '../http/exchange.ts';
+import { isMutatingRequest } from '../http/permission.ts';
+import type { ProjectNameSource, EndpointAccessRule } from '../http/permission.ts';
+import { peekJsonBody } from '../http/request-body.ts';
+import { validateBody } from '../v1/check-body.ts';
+import { readDestroyRequest, readUnitsRequest } from '../v1/read-request.ts';
 
 interface Asked extends Pick<HttpExchange, 'params' | 'query'> {
   readonly snapshot: ClusterSnapshot;

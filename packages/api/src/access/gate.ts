@@ -1,13 +1,13 @@
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { serverApiUrls } from '@muster/control/common/cluster-access';
+import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
+import { HttpError } from '@muster/control/common/errors';
 import { StoreUnavailableError } from '@muster/core';
 import type { Clock, Identity, IdentityView, Unsubscribe } from '@muster/core';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import type { Caller, ClientCertificate } from '../http/caller.ts';
-import { serverApiUrls } from '../http/cluster-access.ts';
-import type { ClusterAuthServices } from '../http/cluster-access.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { isMutatingRequest } from '../http/permission.ts';
 import type { EndpointAccessRule } from '../http/permission.ts';
 import { isHttpUpgrade } from '../http/upgrade.ts';

@@ -1,3 +1,13 @@
+import {
+  decideJoinIdentity,
+  maxClockSkewMs,
+  validateJoinRequest,
+} from '@muster/control/access/decide-join';
+import { revokeEtcdAccess, updateIdentityRecord } from '@muster/control/access/revoke';
+import { hasAccessRules, hasIsolatedProject } from '@muster/control/common/assert-supported';
+import { serverApiUrls } from '@muster/control/common/cluster-access';
+import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
+import { HttpError } from '@muster/control/common/errors';
 import { ConflictError, isMachineRole, knowsFeature } from '@muster/core';
 import type { Clock, ClusterSnapshot, Identity, JoinToken, UnitRegistry } from '@muster/core';
 import { RestoreHeldError } from '@muster/core/recovery';
@@ -14,16 +24,10 @@ import {
   shortTokenId,
 } from '@muster/trust';
 import type { RequesterAndTime } from '@muster/trust';
-import { hasAccessRules, hasIsolatedProject } from '../http/assert-supported.ts';
 import { addAuditFields } from '../http/audit.ts';
-import { serverApiUrls } from '../http/cluster-access.ts';
-import type { ClusterAuthServices } from '../http/cluster-access.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import { validateBody } from '../v1/check-body.ts';
-import { decideJoinIdentity, maxClockSkewMs, validateJoinRequest } from './decide-join.ts';
-import { revokeEtcdAccess, updateIdentityRecord } from './revoke.ts';
 
 interface JoinContext {
   readonly access: ClusterAuthServices;

@@ -1,3 +1,10 @@
+import { snapshotWithProjectLimits } from '@muster/control/access/deployer-rights';
+import { revokeCertificates } from '@muster/control/access/revoke';
+import { serverApiUrls, serversOnlyMessage } from '@muster/control/common/cluster-access';
+import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
+import { perServer } from '@muster/control/common/context';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
 import { ConflictError, NotFoundError } from '@muster/core';
 import type { Identity } from '@muster/core';
 import type { IdentityBody, NewTokenBody, TokenInfoBody } from '@muster/protocol';
@@ -6,17 +13,10 @@ import { createToken, renderToken, roleAndProjectOf, shortTokenId } from '@muste
 import type { RequesterAndTime } from '@muster/trust';
 import { addAuditFields } from '../http/audit.ts';
 import { requestOrigin } from '../http/caller.ts';
-import { serverApiUrls, serversOnlyMessage } from '../http/cluster-access.ts';
-import type { ClusterAuthServices } from '../http/cluster-access.ts';
-import { perServer } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { validateBody, readValidJson } from '../v1/check-body.ts';
 import type { Operation, OperationsByPath } from '../v1/openapi.ts';
-import { snapshotWithProjectLimits } from './deployer-rights.ts';
 import { findToken, handleCertificateRenewal, handleJoin, JoinRateLimiter } from './join.ts';
-import { revokeCertificates } from './revoke.ts';
 
 const joinLimiter = perServer(({ clock }) => new JoinRateLimiter(clock));
 

@@ -1,9 +1,9 @@
+import { perServer } from '@muster/control/common/context';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
 import { backupArchiveBody, backupQuery } from '@muster/protocol/schemas/backup-schemas';
 import { addAuditFields } from '../http/audit.ts';
-import { perServer } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { binaryContentType, BinaryTransfer } from '../http/transfer.ts';
 import { validateQuery } from '../v1/check-body.ts';

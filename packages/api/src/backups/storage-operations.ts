@@ -1,3 +1,7 @@
+import { setBackupStorage } from '@muster/control/backups/set-storage';
+import type { ApiContext } from '@muster/control/common/context';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '@muster/control/common/retry';
+import { syncBackupSecrets } from '@muster/control/credentials/backup-secrets';
 import { ConflictError, InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, Revision, UnitRegistry } from '@muster/core';
 import { backupPauseOf } from '@muster/core/recovery';
@@ -6,14 +10,10 @@ import {
   backupStorageRequest,
   backupStorageResponse,
 } from '@muster/protocol/schemas/backup-schemas';
-import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
-import type { ApiContext } from '../http/context.ts';
-import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readSecretBody } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { setBackupStorage } from './set-storage.ts';
 
 const maxBodyBytes = 64 * 1024;
 

@@ -1,6 +1,6 @@
-import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
-import { HttpError } from '../http/http-error.ts';
-import { setLimits } from '../limits/write-limits.ts';
+import { HttpError } from '@muster/control/common/errors';
+import { syncBackupSecrets } from '@muster/control/credentials/backup-secrets';
+import { setLimits } from '@muster/control/limits/write-limits';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { ApiFixture } from '../testing/fixture.ts';
 

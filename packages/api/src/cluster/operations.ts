@@ -1,3 +1,9 @@
+import { writeSchedulerPolicy } from '@muster/control/cluster/write-policy';
+import { beginRebalance, stopRebalance } from '@muster/control/cluster/write-rebalance';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { renderCluster, renderRebalance } from '@muster/control/render/render';
+import { renderRollingUpdates } from '@muster/control/render/rolling-updates';
 import { manualPage, StoreUnavailableError } from '@muster/core';
 import { quorumStatusOf, lacksMajority, describeQuorum } from '@muster/core/recovery';
 import * as schemas from '@muster/protocol/schemas/cluster-responses';
@@ -6,18 +12,12 @@ import {
   schedulerPolicyResponse,
 } from '@muster/protocol/schemas/policy-schemas';
 import * as requests from '@muster/protocol/schemas/requests';
-import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { sendSnapshotBody, snapshotGetOperation, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
-import { renderCluster, renderRebalance } from '../render/render.ts';
-import { renderRollingUpdates } from '../render/rolling-updates.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { writeSchedulerPolicy } from './write-policy.ts';
-import { beginRebalance, stopRebalance } from './write-rebalance.ts';
 
 export const clusterOperations: OperationsByPath = {
   '/v1/cluster': {

@@ -1,20 +1,13 @@
-import { InvalidInputError, maxCredentialBytes } from '@muster/core';
-import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { isProxyCredential } from '@muster/core/routes';
-import * as schemas from '@muster/protocol/schemas/discovery-schemas';
-import type { ApiContext } from '../http/context.ts';
-import { sendJson } from '../http/exchange.ts';
-import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
-import { viewCatchUpTimeoutMs } from '../http/retry.ts';
-import { writeContextOf } from '../http/write-context.ts';
-import { snapshotGetOperation } from '../lists/list-handlers.ts';
-import { readSecretBody, readValidJson, validateBody } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
-import { isLoadedByProxies, mayFetchCredential } from './credential-uses.ts';
-import { normalizeProxyCredential } from './proxy-values.ts';
-import { renderCredentialRestarts, renderCredentials } from './render-credentials.ts';
-import { renderProxyCredentialStatus } from './render-proxy-status.ts';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { viewCatchUpTimeoutMs } from '@muster/control/common/retry';
+import { isLoadedByProxies, mayFetchCredential } from '@muster/control/credentials/credential-uses';
+import { normalizeProxyCredential } from '@muster/control/credentials/proxy-values';
+import {
+  renderCredentialRestarts,
+  renderCredentials,
+} from '@muster/control/credentials/render-credentials';
+import { renderProxyCredentialStatus } from '@muster/control/credentials/render-proxy-status';
 import {
   assertCredentialUsedOnlyByProject,
   credentialNotSetError,
@@ -23,8 +16,18 @@ import {
   setCredential,
   setCredentialAsDeployer,
   undoCredential,
-} from './write-credential.ts';
-import type { SetCredentialRequest } from './write-credential.ts';
+} from '@muster/control/credentials/write-credential';
+import type { SetCredentialRequest } from '@muster/control/credentials/write-credential';
+import { InvalidInputError, maxCredentialBytes } from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { isProxyCredential } from '@muster/core/routes';
+import * as schemas from '@muster/protocol/schemas/discovery-schemas';
+import { sendJson } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
+import { writeContextOf } from '../http/write-context.ts';
+import { snapshotGetOperation } from '../lists/list-handlers.ts';
+import { readSecretBody, readValidJson, validateBody } from '../v1/check-body.ts';
+import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const credentialOperations: OperationsByPath = {
   '/v1/credentials': {

@@ -1,5 +1,7 @@
 import { createPrivateKey, createPublicKey, generateKeyPairSync } from 'node:crypto';
 import { createApiClient } from '@muster/client';
+import { mayFetchCredential } from '@muster/control/credentials/credential-uses';
+import { normalizeProxyCredential } from '@muster/control/credentials/proxy-values';
 import { recordVersion } from '@muster/core';
 import type { CaKeyPair } from '@muster/core';
 import { createKey } from '@muster/trust';
@@ -7,8 +9,6 @@ import { createAuthority, signCertificate } from '../../../trust/src/x509.ts';
 import type { CertificateContent } from '../../../trust/src/x509.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { proxyFile } from '../testing/routed-files.ts';
-import { mayFetchCredential } from './credential-uses.ts';
-import { normalizeProxyCredential } from './proxy-values.ts';
 
 const now = Math.floor(Date.now() / 1000) * 1000;
 const [from, until] = [now - 60_000, now + 3_600_000];

@@ -1,14 +1,14 @@
+import { serversOnlyMessage } from '@muster/control/common/cluster-access';
+import { HttpError } from '@muster/control/common/errors';
+import { changeVariables, listVariables } from '@muster/control/credentials/project-variables';
 import { InvalidInputError, maxCredentialBytes, variableProblem } from '@muster/core';
 import type { VariablesPatch } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/variable-schemas';
-import { serversOnlyMessage } from '../http/cluster-access.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { readSecretBody } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { projectInPath } from '../v1/read-request.ts';
-import { changeVariables, listVariables } from './project-variables.ts';
 
 export const variableOperations: OperationsByPath = {
   '/v1/projects/{project}/variables': {

@@ -1,11 +1,11 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
+import { ClaimedOperation } from '@muster/control/data/claimed-operation';
+import type { DataOperationContext } from '@muster/control/data/leader-cluster';
+import { LeaderHost } from '@muster/control/data/leader-host';
+import { destroyUnits } from '@muster/control/units/destroy-units';
 import { recordVersion } from '@muster/core';
 import { ApiFixture, here } from '../testing/fixture.ts';
-import { destroyUnits } from '../units/destroy-units.ts';
-import { ClaimedOperation } from './claimed-operation.ts';
-import type { DataOperationContext } from './leader-cluster.ts';
-import { LeaderHost } from './leader-host.ts';
 
 const [other, third] = ['b'.repeat(32), 'c'.repeat(32)];
 const db = 'db.service';

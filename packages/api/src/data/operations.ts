@@ -1,3 +1,9 @@
+import { planDataRestore } from '@muster/control/data/plan-data-restore';
+import {
+  cancelDataOperation,
+  requestDataOperation,
+  withoutOperationOf,
+} from '@muster/control/data/request-operation';
 import {
   backupUnitsOf,
   currentBackupFaults,
@@ -26,12 +32,6 @@ import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson, validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { unitNameInPath } from '../v1/read-request.ts';
-import { planDataRestore } from './plan-data-restore.ts';
-import {
-  cancelDataOperation,
-  requestDataOperation,
-  withoutOperationOf,
-} from './request-operation.ts';
 
 export const dataOperations: OperationsByPath = {
   '/v1/data-backups': {

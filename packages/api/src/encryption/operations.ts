@@ -1,3 +1,8 @@
+import { assertFeatureSupported } from '@muster/control/common/assert-supported';
+import type { WriteContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { retryWithSnapshot, viewCatchUpTimeoutMs } from '@muster/control/common/retry';
+import { renderAbsentWithHostnames } from '@muster/control/render/absent-machines';
 import {
   clusterSettings,
   ConflictError,
@@ -8,13 +13,8 @@ import {
 import type { ClusterSnapshot, Identity, Machine } from '@muster/core';
 import type { EncryptionBody } from '@muster/protocol';
 import { encryptionPatch, encryptionResponse } from '@muster/protocol/schemas/encryption-schemas';
-import { assertFeatureSupported } from '../http/assert-supported.ts';
-import type { WriteContext } from '../http/context.ts';
-import { HttpError } from '../http/http-error.ts';
-import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
-import { renderAbsentWithHostnames } from '../render/absent-machines.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 

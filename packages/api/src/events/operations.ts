@@ -1,13 +1,13 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { perServer } from '@muster/control/common/context';
+import type { ApiContext } from '@muster/control/common/context';
 import { compileGlob, HistoryCompactedError, InvalidInputError, MusterError } from '@muster/core';
 import type { ChangeBatch, Clock, HistoryQuery } from '@muster/core';
 import { eventTypes, formatSse, sseKeepAlive, sseRetry } from '@muster/protocol';
 import type { EventBody, EventsEnd, EventsError, EventType } from '@muster/protocol';
 import { eventResponse, eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { perServer } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
 import { endStreamOnClientClose, writeStreamHeaders } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { StreamLimit } from '../http/stream-limit.ts';

@@ -1,8 +1,8 @@
+import { packageRolloutStage } from '@muster/control/updates/render-packages';
 import { describePackages, describeUndo, formatTimeSpan, isRolledBack, undoOf } from '@muster/core';
 import type { PackageUpdates } from '@muster/core';
 import { recordTransition, shortMachineId } from '@muster/protocol';
 import type { EventContent } from '@muster/protocol';
-import { packageRolloutStage } from '../updates/render-packages.ts';
 import type { RecordChangeOf } from './event-parts.ts';
 
 /** Returns null when the settings of the group are as before. */

@@ -1,32 +1,36 @@
 import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/client';
-import { NotFoundError, getOrCreate } from '@muster/core';
-import { selectedFiles, buildSelection, bundleLimits } from '@muster/core/files';
-import type { Digest, Manifest, ServedBundles } from '@muster/core/files';
-import * as schemas from '@muster/protocol/schemas/bundle-schemas';
-import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
-import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
-import { addAuditFields } from '../http/audit.ts';
-import type { Caller } from '../http/caller.ts';
-import { perServer } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
-import { sendJson } from '../http/exchange.ts';
-import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
-import { StreamLimit } from '../http/stream-limit.ts';
-import { binaryContentType, BinaryTransfer } from '../http/transfer.ts';
-import { snapshotGetHandler } from '../lists/list-handlers.ts';
-import { validateBody, validateQuery } from '../v1/check-body.ts';
-import type { Operation, OperationsByPath } from '../v1/openapi.ts';
-import { tryMachinesInOrder } from './ask-machines.ts';
-import type { BundleOperation } from './ask-machines.ts';
-import { machinesWithBundle, rankReplicasForUpload } from './holders.ts';
-import { waitForAnyReplica, storeAndReplicateBundle, noBundleReplicaError } from './keep-bundle.ts';
+import { budgetBytesPerBundleEntry } from '@muster/control/access/hourly-budgets';
+import { perServer } from '@muster/control/common/context';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { tryMachinesInOrder } from '@muster/control/files/ask-machines';
+import type { BundleOperation } from '@muster/control/files/ask-machines';
+import { machinesWithBundle, rankReplicasForUpload } from '@muster/control/files/holders';
+import {
+  waitForAnyReplica,
+  storeAndReplicateBundle,
+  noBundleReplicaError,
+} from '@muster/control/files/keep-bundle';
 import {
   renderProjectBundles,
   renderBundle,
   renderBundles,
   scopeDownloadKeysToProject,
-} from './render-bundles.ts';
+} from '@muster/control/files/render-bundles';
+import { NotFoundError, getOrCreate } from '@muster/core';
+import { selectedFiles, buildSelection, bundleLimits } from '@muster/core/files';
+import type { Digest, Manifest, ServedBundles } from '@muster/core/files';
+import * as schemas from '@muster/protocol/schemas/bundle-schemas';
+import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
+import { addAuditFields } from '../http/audit.ts';
+import type { Caller } from '../http/caller.ts';
+import { sendJson } from '../http/exchange.ts';
+import type { HttpExchange } from '../http/exchange.ts';
+import { StreamLimit } from '../http/stream-limit.ts';
+import { binaryContentType, BinaryTransfer } from '../http/transfer.ts';
+import { snapshotGetHandler } from '../lists/list-handlers.ts';
+import { validateBody, validateQuery } from '../v1/check-body.ts';
+import type { Operation, OperationsByPath } from '../v1/openapi.ts';
 
 /** One request about the content of a bundle. */
 interface BundleRequest extends ApiContext {

@@ -1,16 +1,16 @@
+import { assertFeatureSupported } from '@muster/control/common/assert-supported';
+import type { WriteContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { retryWithSnapshot } from '@muster/control/common/retry';
+import { renderFirewall } from '@muster/control/firewall/render-firewall';
 import { clusterSettings, InvalidInputError } from '@muster/core';
 import { isIpNetwork } from '@muster/core/routes';
 import type { FirewallBody, FirewallPatch } from '@muster/protocol';
 import { firewallPatch, firewallResponse } from '@muster/protocol/schemas/firewall-schemas';
-import { assertFeatureSupported } from '../http/assert-supported.ts';
-import type { WriteContext } from '../http/context.ts';
-import { HttpError } from '../http/http-error.ts';
-import { retryWithSnapshot } from '../http/retry.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { renderFirewall } from './render-firewall.ts';
 
 export const firewallOperations: OperationsByPath = {
   '/v1/firewall': {

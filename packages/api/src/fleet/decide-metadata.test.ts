@@ -1,4 +1,4 @@
-import { HttpError } from '../http/http-error.ts';
+import { HttpError } from '@muster/control/common/errors';
 import { decideFleetMetadataPatch } from './decide-metadata.ts';
 import { parseFleetMetadataOps } from './read-body.ts';
 

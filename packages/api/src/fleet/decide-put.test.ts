@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
+import { HttpError } from '@muster/control/common/errors';
+import type { StoredUnit } from '@muster/control/units/decide-unit-write';
 import { hashUnitFile, parseUnitFile } from '@muster/core';
 import type { DesiredState, UnitOption } from '@muster/core';
-import { HttpError } from '../http/http-error.ts';
-import type { StoredUnit } from '../units/decide-unit-write.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { parseFleetPutBody } from './read-body.ts';
 

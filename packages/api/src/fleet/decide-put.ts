@@ -1,3 +1,12 @@
+import { checkUnitFileLeniently } from '@muster/control/files/check-texts';
+import { storedFailureOfUnitFile } from '@muster/control/rolling-updates/failed-file';
+import { decideUnitWrite } from '@muster/control/units/decide-unit-write';
+import type {
+  CheckedUnitRequest,
+  UnitWriteContext,
+  ParsedUnitFileContent,
+} from '@muster/control/units/decide-unit-write';
+import { noPlacements } from '@muster/control/units/unit-placements';
 import {
   checkUnitName,
   desiredStates,
@@ -8,15 +17,6 @@ import {
 } from '@muster/core';
 import type { UnitFile, UnitWrite } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { checkUnitFileLeniently } from '../files/check-texts.ts';
-import { storedFailureOfUnitFile } from '../rolling-updates/failed-file.ts';
-import { decideUnitWrite } from '../units/decide-unit-write.ts';
-import type {
-  CheckedUnitRequest,
-  UnitWriteContext,
-  ParsedUnitFileContent,
-} from '../units/decide-unit-write.ts';
-import { noPlacements } from '../units/unit-placements.ts';
 import { fleetError } from './errors.ts';
 import type { FleetPutBody } from './read-body.ts';
 

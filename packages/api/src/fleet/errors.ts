@@ -1,3 +1,4 @@
+import { HttpError } from '@muster/control/common/errors';
 import {
   MusterError,
   StoreFullError,
@@ -5,7 +6,6 @@ import {
   StoreUntrustedError,
 } from '@muster/core';
 import { httpStatusOfError } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 
 /** Makes an error response with fleet's text. @param message - '' where fleet sends none */
 export function fleetError(

@@ -1,25 +1,25 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { checkUnitName, InvalidInputError, templateOrName } from '@muster/core';
-import type { Clock, ClusterSnapshot, Revision, StoredUnitDetail } from '@muster/core';
-import { quoted } from '@muster/protocol/schemas/quoted';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import {
   protectBundlesFromGc,
   unitFilesOfWrites,
   withBundleGcGuard,
-} from '../files/check-texts.ts';
+} from '@muster/control/files/check-texts';
+import { metadataAfterPatch, writeMetadata } from '@muster/control/machines/write-metadata';
+import { deriveCurrentState, unitWithCopiesOfDetail } from '@muster/control/render/current-state';
+import { writeUnitsClaimingDomains } from '@muster/control/routes/claim-hosts';
+import { assertNewFilesWork } from '@muster/control/units/check-in-cluster';
+import { destroyUnits } from '@muster/control/units/destroy-units';
+import type { LiveStateOptions } from '@muster/control/units/live-states';
+import { noPlacements, readPlacements } from '@muster/control/units/unit-placements';
+import { readStoredUnits } from '@muster/control/units/write-units';
+import { checkUnitName, InvalidInputError, templateOrName } from '@muster/core';
+import type { Clock, ClusterSnapshot, Revision, StoredUnitDetail } from '@muster/core';
+import { quoted } from '@muster/protocol/schemas/quoted';
 import { requestOrigin } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
-import { retryOnConflict, viewCatchUpTimeoutMs } from '../http/retry.ts';
-import { metadataAfterPatch, writeMetadata } from '../machines/write-metadata.ts';
-import { deriveCurrentState, unitWithCopiesOfDetail } from '../render/current-state.ts';
-import { writeUnitsClaimingDomains } from '../routes/claim-hosts.ts';
-import { assertNewFilesWork } from '../units/check-in-cluster.ts';
-import { destroyUnits } from '../units/destroy-units.ts';
-import type { LiveStateOptions } from '../units/live-states.ts';
-import { noPlacements, readPlacements } from '../units/unit-placements.ts';
-import { readStoredUnits } from '../units/write-units.ts';
 import { decideFleetMetadataPatch } from './decide-metadata.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { fleetDiscoveryDocument } from './discovery.ts';

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
+import { HttpError } from '@muster/control/common/errors';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
-import { HttpError } from '../http/http-error.ts';
 import { FleetPagingCache } from './listing-cache.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
 import type { PageToken } from './page-token.ts';

@@ -1,13 +1,13 @@
-import { unitFactsOf, tryParseUnitFile } from '@muster/core';
-import type { ClusterSnapshot, StoredUnitDetail, UnitState } from '@muster/core';
-import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import {
   currentHolderAssignments,
   isStateUpToDate,
   unitWithCopiesIn,
   unitWithCopiesOfDetail,
-} from '../render/current-state.ts';
-import type { UnitWithCopies } from '../render/current-state.ts';
+} from '@muster/control/render/current-state';
+import type { UnitWithCopies } from '@muster/control/render/current-state';
+import { unitFactsOf, tryParseUnitFile } from '@muster/core';
+import type { ClusterSnapshot, StoredUnitDetail, UnitState } from '@muster/core';
+import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { fleetCurrentState } from './current-state.ts';
 import type { FleetRowKey } from './page-token.ts';
 

@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { ProjectByteBudget } from '@muster/control/common/context';
+import { HttpError, UnitsRefusedError } from '@muster/control/common/errors';
 import { HistoryCompactedError, MusterError } from '@muster/core';
 import { pickDefined } from '@muster/protocol';
 import type { ErrorBody } from '@muster/protocol';
 import type { Caller } from './caller.ts';
-import type { ProjectByteBudget } from './context.ts';
-import { HttpError, UnitsRefusedError } from './http-error.ts';
 import type { BodyMemoryLimit } from './request-body.ts';
 
 /** An HTTP request with its response, as route handlers get it. */

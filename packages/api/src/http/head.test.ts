@@ -1,11 +1,11 @@
 import { Agent, request } from 'node:http';
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { createPeers } from '@muster/control/common/peers';
 import type { UnitInspector } from '@muster/core';
 import { createExplainer } from '../../../scheduler/src/explain/explainer.ts';
 import { createApiRoutes } from '../operations.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
-import { createPeers } from './peers.ts';
 
 const there = 'b'.repeat(32);
 const timeoutMs = 5_000;

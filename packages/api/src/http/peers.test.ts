@@ -3,8 +3,8 @@ import { createServer } from 'node:https';
 import type { Server } from 'node:https';
 import type { Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
+import { createPeers, getFromPeer } from '@muster/control/common/peers';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';
-import { createPeers, getFromPeer } from './peers.ts';
 
 jest.setTimeout(30_000);
 

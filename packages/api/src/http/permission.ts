@@ -1,6 +1,6 @@
+import { serversOnlyMessage } from '@muster/control/common/cluster-access';
 import type { AccessRole, MachineRole } from '@muster/core';
 import type { Caller } from './caller.ts';
-import { serversOnlyMessage } from './cluster-access.ts';
 
 /** Where a request names its project. `access/deployer-scopes.ts` has the check for each scope. */
 export type ProjectNameSource =

@@ -1,6 +1,6 @@
-import { fakePeers } from '../testing/fake-peers.ts';
+import { getFromPeer } from '@muster/control/common/peers';
+import { fakePeers } from '@muster/control/testing/fake-peers';
 import { projectScopedContext } from './project-scoped-context.ts';
-import { getFromPeer } from './peers.ts';
 
 const tell = (...words: unknown[]): never => {
   throw new Error(words.filter((word) => typeof word === 'string').join(' '));

@@ -1,4 +1,4 @@
-import type { ApiContext } from './context.ts';
+import type { ApiContext } from '@muster/control/common/context';
 import type { HttpExchange } from './exchange.ts';
 
 type Readers = Pick<ApiContext, 'inspector' | 'confinedTo'>;

@@ -1,8 +1,8 @@
+import { findPeerApiUrl, getFromPeer } from '@muster/control/common/peers';
+import type { PeerContext } from '@muster/control/common/peers';
 import type { UnitRegistry } from '@muster/core';
 import { sendStream } from './exchange.ts';
 import type { HttpExchange } from './exchange.ts';
-import { findPeerApiUrl, getFromPeer } from './peers.ts';
-import type { PeerContext } from './peers.ts';
 
 /** Answers a request with the response of another machine to a GET request for `path`. */
 export async function proxyToPeer(

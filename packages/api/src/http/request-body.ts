@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { HttpError } from '@muster/control/common/errors';
 import { InvalidInputError, messageOf } from '@muster/core';
-import { HttpError } from './http-error.ts';
 
 /**
  * Large request bodies could exhaust musterd's heap. So there are limits for the size of a body,

@@ -1,7 +1,7 @@
+import { HttpError } from '@muster/control/common/errors';
 import { InvalidInputError } from '@muster/core';
 import { quoted, shorten } from '@muster/protocol/schemas/quoted';
 import type { HttpExchange } from './exchange.ts';
-import { HttpError } from './http-error.ts';
 
 type Handler = (exchange: HttpExchange) => Promise<void>;
 

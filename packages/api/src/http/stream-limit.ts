@@ -1,4 +1,4 @@
-import { HttpError } from './http-error.ts';
+import { HttpError } from '@muster/control/common/errors';
 
 /**
  * Limits how many streams of one kind this musterd serves at once. Each stream needs resources of

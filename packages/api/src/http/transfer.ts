@@ -1,9 +1,9 @@
 import type { IncomingMessage } from 'node:http';
+import { HttpError } from '@muster/control/common/errors';
 import { InvalidInputError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { sendStream } from './exchange.ts';
 import type { HttpExchange } from './exchange.ts';
-import { HttpError } from './http-error.ts';
 
 export const binaryContentType = 'application/octet-stream';
 

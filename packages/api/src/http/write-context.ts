@@ -1,5 +1,5 @@
+import type { ApiContext, PlanningWriteContext } from '@muster/control/common/context';
 import { requestOrigin } from './caller.ts';
-import type { ApiContext, PlanningWriteContext } from './context.ts';
 import type { HttpExchange } from './exchange.ts';
 
 export function writeContextOf(

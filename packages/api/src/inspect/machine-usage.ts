@@ -1,6 +1,6 @@
+import type { ApiContext } from '@muster/control/common/context';
 import type { UnitUsage } from '@muster/core';
 import type { MachineUsageBody } from '@muster/protocol';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 
 /** CPU usage is the difference between two measurements that are this far apart. */

@@ -1,13 +1,13 @@
 import * as Type from '@sinclair/typebox';
+import { perServer } from '@muster/control/common/context';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
 import { NotFoundError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import { machineUsageResponse } from '@muster/protocol/schemas/machine-responses';
 import { unitStatusQuery, journalQuery } from '@muster/protocol/schemas/queries';
-import { perServer } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
 import { sendStream } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { projectScopedContext } from '../http/project-scoped-context.ts';
 import { proxyToPeer } from '../http/proxy-to-peer.ts';
 import { StreamLimit } from '../http/stream-limit.ts';

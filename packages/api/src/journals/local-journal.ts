@@ -1,7 +1,7 @@
+import type { ApiContext } from '@muster/control/common/context';
 import { MusterError } from '@muster/core';
 import { splitLines } from '@muster/protocol';
 import { localJournalQuery } from '@muster/protocol/schemas/journal-schemas';
-import type { ApiContext } from '../http/context.ts';
 import { jsonLines } from '../http/exchange.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import { readJournalQuery, validateUnitName } from '../v1/read-request.ts';

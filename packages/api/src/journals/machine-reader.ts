@@ -1,4 +1,8 @@
 import { isTooOld } from '@muster/client';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { matchesSchema } from '@muster/control/common/matches-schema';
+import { apiUrlOf, getFromPeer } from '@muster/control/common/peers';
 import { linkSignals, messageOf, MusterError } from '@muster/core';
 import { journalPositionAfter, splitLines } from '@muster/protocol';
 import type {
@@ -9,10 +13,6 @@ import type {
   MergedJournalRequest,
 } from '@muster/protocol';
 import { localJournalLine } from '@muster/protocol/schemas/journal-schemas';
-import type { ApiContext } from '../http/context.ts';
-import { HttpError } from '../http/http-error.ts';
-import { matchesSchema } from '../http/matches-schema.ts';
-import { apiUrlOf, getFromPeer } from '../http/peers.ts';
 import { streamLocalJournal, maxJournalEntryLength } from './local-journal.ts';
 import type { UnitDepartureTimes } from './sources.ts';
 

@@ -1,8 +1,8 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import type { ApiContext } from '@muster/control/common/context';
 import { InvalidInputError, MusterError } from '@muster/core';
 import type { Clock, ClusterSnapshot } from '@muster/core';
 import type { JournalLine, MergedJournalRequest } from '@muster/protocol';
-import type { ApiContext } from '../http/context.ts';
 import { jsonLines } from '../http/exchange.ts';
 import { JournalLineMerger } from './line-merger.ts';
 import { journalGapLine, MachineJournalReader } from './machine-reader.ts';

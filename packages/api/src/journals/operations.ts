@@ -1,12 +1,12 @@
 import { setMaxListeners } from 'node:events';
+import { projectOwnsUnitName, wasUnitOnMachine } from '@muster/control/access/deployer-rights';
+import { perServer } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
 import type { Clock, ClusterSnapshot } from '@muster/core';
 import type { JournalPosition, MergedJournalRequest } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/journal-schemas';
-import { projectOwnsUnitName, wasUnitOnMachine } from '../access/deployer-rights.ts';
-import { perServer } from '../http/context.ts';
 import { sendStream } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { projectScopedContext } from '../http/project-scoped-context.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { readValidJson } from '../v1/check-body.ts';

@@ -1,3 +1,4 @@
+import { HttpError } from '@muster/control/common/errors';
 import {
   compileGlob,
   InvalidInputError,
@@ -9,7 +10,6 @@ import {
 import type { ClusterSnapshot } from '@muster/core';
 import type { MergedJournalRequest } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { HttpError } from '../http/http-error.ts';
 
 export const maxJournalMachines = 50;
 const askedForMs = 7 * 24 * 3600_000;

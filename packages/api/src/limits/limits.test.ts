@@ -1,3 +1,5 @@
+import { projectOwnsUnitName } from '@muster/control/access/deployer-rights';
+import { setLimits } from '@muster/control/limits/write-limits';
 import { hashUnitFile, lastHealthyVersion, parseUnitFile, recordVersion } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
 import { keptUnitFileExcerpt } from '@muster/core/recovery';
@@ -5,9 +7,7 @@ import { VirtualClock } from '@muster/core/testing';
 import type { LimitsRequest } from '@muster/protocol';
 import { escapes } from '../../../core/src/testing/escapes.ts';
 import { encodeUnitState } from '../../../registry/src/records/state-codec.ts';
-import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
-import { setLimits } from './write-limits.ts';
 
 const quota = { memoryBytes: 4 * 1024 ** 3, milliCpus: 2000, units: 3 };
 const ports = (first: number, last = first) => ({ ports: [{ first, last }] });

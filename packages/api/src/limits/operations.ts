@@ -1,15 +1,15 @@
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { decideProjectLimits } from '@muster/control/limits/decide-limits';
+import { renderAllLimits } from '@muster/control/limits/render-limits';
+import { removeLimits, setLimits } from '@muster/control/limits/write-limits';
 import type { LimitsRequest } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/limits-schemas';
-import type { ApiContext } from '../http/context.ts';
-import { HttpError } from '../http/http-error.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { projectInPath } from '../v1/read-request.ts';
-import { decideProjectLimits } from './decide-limits.ts';
-import { renderAllLimits } from './render-limits.ts';
-import { removeLimits, setLimits } from './write-limits.ts';
 
 export const limitsOperations: OperationsByPath = {
   '/v1/limits': {

@@ -8,11 +8,11 @@ import type { Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { connect as tlsConnect, TLSSocket } from 'node:tls';
-import type { TlsMaterial } from '../http/peers.ts';
+import type { TlsMaterial } from '@muster/control/common/peers';
+import { freePort } from '../../../registry/src/testing/free-port.ts';
 import { makeTls } from '../testing/make-tls.ts';
 import { ListenerSet } from './listener-set.ts';
 import type { ListenOptions } from './listener-set.ts';
-import { freePort } from '../../../registry/src/testing/free-port.ts';
 
 /** More bytes than the kernel's socket buffer holds. */
 const large = 20_000_000;

@@ -11,12 +11,12 @@ import { createServer as createHttpsServer } from 'node:https';
 import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { createSecureContext } from 'node:tls';
+import { peerKeepAliveMs } from '@muster/control/common/peers';
+import type { TlsMaterial } from '@muster/control/common/peers';
 import { InvalidInputError, messageOf, Mutex } from '@muster/core';
 import type { Log } from '@muster/core';
 import { markReadOnlySocket } from '../http/caller.ts';
 import { handleMalformedRequests } from '../http/malformed-requests.ts';
-import { peerKeepAliveMs } from '../http/peers.ts';
-import type { TlsMaterial } from '../http/peers.ts';
 import { handleHttpUpgrades, httpUpgradeOptions } from '../http/upgrade.ts';
 import {
   formatListenAddress,

@@ -1,12 +1,12 @@
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
+import type { TObject } from '@sinclair/typebox';
+import type { ApiContext } from '@muster/control/common/context';
 import { getOrCreate } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import type { BodyOf } from '@muster/protocol/schemas/schema';
-import type { TObject } from '@sinclair/typebox';
-import type { ApiContext } from '../http/context.ts';
 import { sendJsonText, toJsonBuffer } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import type { Operation } from '../v1/openapi.ts';

@@ -1,10 +1,10 @@
+import type { ApiContext } from '@muster/control/common/context';
+import { viewCatchUpTimeoutMs } from '@muster/control/common/retry';
+import { waitForView } from '@muster/control/common/wait-for-view';
 import { tryOrNull } from '@muster/core';
 import type { ClusterSnapshot, ClusterView } from '@muster/core';
 import { longPollTimeoutMs } from '@muster/protocol';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { viewCatchUpTimeoutMs } from '../http/retry.ts';
-import { waitForView } from '../http/wait-for-view.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 
 /** Returns the snapshot for a list, after any wait for `afterRevision` or `newerThan`. */

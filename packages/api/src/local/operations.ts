@@ -1,3 +1,5 @@
+import type { ApiContext, LocalEtcdStatusApi } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
 import type { LocalEtcdReport } from '@muster/core/recovery';
 import {
   restoreNoticeResponse,
@@ -5,8 +7,6 @@ import {
   localEtcdStatusResponse,
 } from '@muster/protocol/schemas/store-schemas';
 import { addAuditFields } from '../http/audit.ts';
-import type { ApiContext, LocalEtcdStatusApi } from '../http/context.ts';
-import { HttpError } from '../http/http-error.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 

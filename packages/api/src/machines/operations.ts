@@ -1,4 +1,30 @@
 import * as Type from '@sinclair/typebox';
+import { revokeCertificates } from '@muster/control/access/revoke';
+import type { ApiContext } from '@muster/control/common/context';
+import { assertNoRunningDataOperation } from '@muster/control/machines/data-operation-refusal';
+import {
+  machineNamesWithoutEtcd,
+  renderMachineNames,
+} from '@muster/control/machines/machine-names';
+import { requestUnitMove } from '@muster/control/machines/move-unit';
+import { renderPins } from '@muster/control/machines/pins';
+import { planDataMove } from '@muster/control/machines/plan-data-move';
+import { planMetadata } from '@muster/control/machines/plan-metadata';
+import { declareMachinesLost, forgetMachine } from '@muster/control/machines/write-losses';
+import {
+  drainRefusal,
+  writeCordon,
+  requestDrain,
+} from '@muster/control/machines/write-maintenance';
+import { writeMetadata } from '@muster/control/machines/write-metadata';
+import { renderAbsentMachines, renderBrake } from '@muster/control/render/absent-machines';
+import {
+  machineDrainBlocker,
+  renderDrainProgress,
+  renderMoves,
+} from '@muster/control/render/drain';
+import { renderLeftData } from '@muster/control/render/left-data';
+import { renderMachines } from '@muster/control/render/render';
 import type { ClusterSnapshot } from '@muster/core';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type { CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol';
@@ -12,8 +38,6 @@ import {
   incrementalListQuery,
 } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
-import { revokeCertificates } from '../access/revoke.ts';
-import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readJson } from '../http/request-body.ts';
@@ -26,10 +50,6 @@ import {
   snapshotRead,
 } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
-import { renderAbsentMachines, renderBrake } from '../render/absent-machines.ts';
-import { machineDrainBlocker, renderDrainProgress, renderMoves } from '../render/drain.ts';
-import { renderLeftData } from '../render/left-data.ts';
-import { renderMachines } from '../render/render.ts';
 import { validateQuery, readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import {
@@ -38,15 +58,6 @@ import {
   readMetadataPatch,
   unitNameInPath,
 } from '../v1/read-request.ts';
-import { assertNoRunningDataOperation } from './data-operation-refusal.ts';
-import { machineNamesWithoutEtcd, renderMachineNames } from './machine-names.ts';
-import { requestUnitMove } from './move-unit.ts';
-import { renderPins } from './pins.ts';
-import { planDataMove } from './plan-data-move.ts';
-import { planMetadata } from './plan-metadata.ts';
-import { declareMachinesLost, forgetMachine } from './write-losses.ts';
-import { drainRefusal, writeCordon, requestDrain } from './write-maintenance.ts';
-import { writeMetadata } from './write-metadata.ts';
 
 const dataMoveQuery = Type.Object({ machine: requests.machineId });
 

@@ -1,11 +1,11 @@
+import { assertFeatureSupported } from '@muster/control/common/assert-supported';
+import type { ApiContext } from '@muster/control/common/context';
+import { viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import { checkUnitName, ConflictError, InvalidInputError, succeeds } from '@muster/core';
 import type { AlertSettingsRegistry, ClusterSnapshot, Origin, Revision } from '@muster/core';
 import type { AlertSettingsBody, AlertSettingsPatch } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/notify-schemas';
-import { assertFeatureSupported } from '../http/assert-supported.ts';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { viewCatchUpTimeoutMs } from '../http/retry.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readSecretBody } from '../v1/check-body.ts';

@@ -1,18 +1,18 @@
+import { perServer } from '@muster/control/common/context';
+import type { ApiContext } from '@muster/control/common/context';
+import { findClusterProblems } from '@muster/control/problems/find-problems';
+import type { ProblemSources } from '@muster/control/problems/find-problems';
+import { stuckRollingUpdates } from '@muster/control/projects/render-projects';
 import { conditionOf, missingSetupOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import { clusterProblemsResponse } from '@muster/protocol/schemas/cluster-responses';
-import { perServer } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
 import { toJsonBuffer } from '../http/exchange.ts';
 import { sendList, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
-import { stuckRollingUpdates } from '../projects/render-projects.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { findClusterProblems } from './find-problems.ts';
-import type { ProblemSources } from './find-problems.ts';
 
 /** These limits keep the response small, however much is wrong. */
 const maxProblems = 100;

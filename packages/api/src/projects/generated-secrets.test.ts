@@ -1,8 +1,8 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { setLimits } from '../limits/write-limits.ts';
-import { setCredential, undoCredential } from '../credentials/write-credential.ts';
-import { ApiFixture } from '../testing/fixture.ts';
+import { setCredential, undoCredential } from '@muster/control/credentials/write-credential';
+import { setLimits } from '@muster/control/limits/write-limits';
 import { VirtualClock } from '@muster/core/testing';
+import { ApiFixture } from '../testing/fixture.ts';
 
 let fixture: ApiFixture;
 beforeEach(async () => {

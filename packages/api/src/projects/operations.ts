@@ -1,17 +1,25 @@
+import type { ApiContext } from '@muster/control/common/context';
+import { storeMergedAssets } from '@muster/control/files/merge-assets';
+import type { AssetMerge } from '@muster/control/files/merge-assets';
+import {
+  applyProject,
+  isAllowedDuringHold,
+  planProject,
+} from '@muster/control/projects/apply-project';
+import {
+  renderProjects,
+  renderRevisions,
+  renderRollout,
+} from '@muster/control/projects/render-projects';
+import { withSystemdWarnings } from '@muster/control/units/lint-units';
 import * as schemas from '@muster/protocol/schemas/project-schemas';
-import { storeMergedAssets } from '../files/merge-assets.ts';
-import type { AssetMerge } from '../files/merge-assets.ts';
-import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
-import { withSystemdWarnings } from '../units/lint-units.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { projectInPath } from '../v1/read-request.ts';
-import { applyProject, isAllowedDuringHold, planProject } from './apply-project.ts';
-import { renderProjects, renderRevisions, renderRollout } from './render-projects.ts';
 
 const planErrors = [
   'content-missing',

@@ -1,3 +1,8 @@
+import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
+import type { ApiContext, ServerHealthSource, WriteContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { retryWithSnapshot } from '@muster/control/common/retry';
+import { setCredential } from '@muster/control/credentials/write-credential';
 import { shortList } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import {
@@ -23,14 +28,9 @@ import type {
   RestoreStatusBody,
 } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/restore-schemas';
-import { setCredential } from '../credentials/write-credential.ts';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
-import type { ClusterAuthServices } from '../http/cluster-access.ts';
-import type { ApiContext, ServerHealthSource, WriteContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { proxyToPeer } from '../http/proxy-to-peer.ts';
-import { retryWithSnapshot } from '../http/retry.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { sendSnapshotBody, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';

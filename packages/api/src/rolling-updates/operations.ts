@@ -1,14 +1,14 @@
+import type { ApiContext } from '@muster/control/common/context';
+import { renderFailedChanges } from '@muster/control/rolling-updates/change-notes';
+import type { ChangeRetryTarget } from '@muster/control/rolling-updates/plan-retry';
+import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
 import * as schemas from '@muster/protocol/schemas/change-responses';
-import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { projectInPath, unitNameInPath } from '../v1/read-request.ts';
-import { renderFailedChanges } from './change-notes.ts';
-import type { ChangeRetryTarget } from './plan-retry.ts';
-import { retryFailedChange } from './retry-change.ts';
 
 const retryErrors = ['conflict', 'content-missing', 'not-found'] as const;
 

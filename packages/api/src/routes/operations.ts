@@ -1,4 +1,8 @@
 import { ApiError } from '@muster/client';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { peerUnreachableError } from '@muster/control/common/peers';
+import { retryCertificateOrder } from '@muster/control/routes/retry-order';
 import { messageOf } from '@muster/core';
 import { routesStatus } from '@muster/core/routes';
 import {
@@ -6,13 +10,9 @@ import {
   routeCaResponse,
   routesResponse,
 } from '@muster/protocol/schemas/route-responses';
-import type { ApiContext } from '../http/context.ts';
-import { HttpError } from '../http/http-error.ts';
-import { peerUnreachableError } from '../http/peers.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { retryCertificateOrder } from './retry-order.ts';
 
 const noAuthority =
   'there is no internal CA yet: it is made when the proxy runs and the first route needs a certificate from it';

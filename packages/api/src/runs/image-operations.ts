@@ -1,4 +1,10 @@
 import { ApiError } from '@muster/client';
+import { assertFeatureSupported } from '@muster/control/common/assert-supported';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { peerUnreachableError } from '@muster/control/common/peers';
+import { resolveRunTarget } from '@muster/control/runs/choose-place';
+import { peerClientOf } from '@muster/control/runs/reach-runner';
 import {
   holderAssignmentsOf,
   knowsFeature,
@@ -13,16 +19,10 @@ import {
   imagesResponse,
   localImageQueryRequest,
 } from '@muster/protocol/schemas/image-schemas';
-import { assertFeatureSupported } from '../http/assert-supported.ts';
 import { addAuditFields } from '../http/audit.ts';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
-import { peerUnreachableError } from '../http/peers.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { resolveRunTarget } from './choose-place.ts';
-import { peerClientOf } from './reach-runner.ts';
 
 export const imageOperations: OperationsByPath = {
   '/v1/images': {

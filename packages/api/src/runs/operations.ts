@@ -1,4 +1,10 @@
 import * as Type from '@sinclair/typebox';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { chooseCopyForRun } from '@muster/control/runs/choose-place';
+import { connectToRunner } from '@muster/control/runs/reach-runner';
+import type { RemoteRunStarter } from '@muster/control/runs/reach-runner';
+import { stopRuns } from '@muster/control/runs/stop-runs';
 import { InvalidInputError, knowsFeature } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
 import {
@@ -9,19 +15,13 @@ import {
   execTargetResponse,
 } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { assertHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { unitNameInPath } from '../v1/read-request.ts';
-import { chooseCopyForRun } from './choose-place.ts';
-import { connectToRunner } from './reach-runner.ts';
-import type { RemoteRunStarter } from './reach-runner.ts';
 import { serveRunChannel } from './serve-run.ts';
-import { stopRuns } from './stop-runs.ts';
 
 /** Limits the command in an audit line, because journald splits long lines. */
 const maxAuditedLength = 8000;

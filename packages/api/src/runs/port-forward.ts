@@ -2,6 +2,11 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { ApiError, forwardSocket, isTooOld } from '@muster/client';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { peerUnreachableError } from '@muster/control/common/peers';
+import { chooseCopyForRun } from '@muster/control/runs/choose-place';
+import { peerClientOf } from '@muster/control/runs/reach-runner';
 import { InvalidInputError, isDown, messageOf, shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { ForwardTargetBody } from '@muster/protocol';
@@ -11,17 +16,12 @@ import {
   localForwardQuery,
 } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields } from '../http/audit.ts';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
-import { peerUnreachableError } from '../http/peers.ts';
 import { assertHttpUpgrade, completeHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { unitNameInPath } from '../v1/read-request.ts';
-import { chooseCopyForRun } from './choose-place.ts';
 import { framesResponse } from './operations.ts';
-import { peerClientOf } from './reach-runner.ts';
 
 const connectTimeoutMs = 3000;
 /** Both ends send pings, so a relay that is silent for this long has lost both. */

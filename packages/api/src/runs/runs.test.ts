@@ -3,11 +3,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { createApiClient, startRemoteExec } from '@muster/client';
 import type { ApiClient, RemoteRun } from '@muster/client';
+import { connectToRunner } from '@muster/control/runs/reach-runner';
 import { requestAt } from '../testing/fixture.ts';
 import { until } from '../testing/process-runner.ts';
 import { statusAt, TrustedCluster } from '../testing/trusted-cluster.ts';
 import type { Served } from '../testing/trusted-cluster.ts';
-import { connectToRunner } from './reach-runner.ts';
 
 const machine = 'b'.repeat(32);
 const place = { unit: 'web.service', machine, hostname: 'b', bootId: 'boot' };

@@ -1,11 +1,11 @@
 import { ApiError } from '@muster/client';
 import type { RemoteRun, ExecFrameChannel } from '@muster/client';
+import type { RemoteRunStarter } from '@muster/control/runs/reach-runner';
 import { InvalidInputError, messageOf, ExecRefusedError } from '@muster/core';
 import { execStartRequest, terminalSize } from '@muster/protocol/schemas/run-schemas';
 import { httpStatusOfError } from '../http/exchange.ts';
 import { parseJson } from '../http/request-body.ts';
 import { validateBody } from '../v1/check-body.ts';
-import type { RemoteRunStarter } from './reach-runner.ts';
 
 /** Serves the one run of a channel, until the channel is closed. It never rejects. */
 export async function serveRunChannel(

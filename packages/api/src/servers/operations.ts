@@ -1,3 +1,6 @@
+import { serversOnlyMessage } from '@muster/control/common/cluster-access';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
 import { quorumStatusOf } from '@muster/core/recovery';
 import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
@@ -6,10 +9,7 @@ import {
   serversResponse,
 } from '@muster/protocol/schemas/server-responses';
 import { addAuditFields } from '../http/audit.ts';
-import { serversOnlyMessage } from '../http/cluster-access.ts';
-import type { ApiContext } from '../http/context.ts';
 import { sendJson } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 
 export const etcdServerOperations: OperationsByPath = {

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { TlsMaterial } from '../http/peers.ts';
+import type { TlsMaterial } from '@muster/control/common/peers';
 
 /**
  * Creates a new CA and one certificate for 127.0.0.1, which is valid for servers and clients.

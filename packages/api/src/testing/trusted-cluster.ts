@@ -5,6 +5,10 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
+import type { EtcdAccessHooks } from '@muster/control/common/cluster-access';
+import type { ApiContext, ServerHealthSource } from '@muster/control/common/context';
+import { createPeers } from '@muster/control/common/peers';
+import type { TlsMaterial } from '@muster/control/common/peers';
 import { isMachineRole, recordVersion } from '@muster/core';
 import type { AccessRole, MachineRole } from '@muster/core';
 import { createKey } from '@muster/trust';
@@ -20,10 +24,6 @@ import {
   issueFirstServerCerts,
 } from '../../../trust/src/certificates.ts';
 import { sharedMachineTlsName } from '../../../trust/src/names.ts';
-import type { EtcdAccessHooks } from '../http/cluster-access.ts';
-import type { ApiContext, ServerHealthSource } from '../http/context.ts';
-import { createPeers } from '../http/peers.ts';
-import type { TlsMaterial } from '../http/peers.ts';
 import { createApiServer } from '../server.ts';
 import type { ApiServer } from '../server.ts';
 import { TestBundleReplicas } from './bundle-replicas.ts';

@@ -1,3 +1,14 @@
+import { budgetBytesForUnits } from '@muster/control/access/hourly-budgets';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { renderStates, renderUnitDetail, renderUnits } from '@muster/control/render/render';
+import { destroyUnits } from '@muster/control/units/destroy-units';
+import { waitByDirectPolling } from '@muster/control/units/direct-polling';
+import { explainUnit, planUnits } from '@muster/control/units/explain-units';
+import { restoreHoldField } from '@muster/control/units/held-requests';
+import { writeAndLintUnits } from '@muster/control/units/lint-units';
+import { waitForUnits } from '@muster/control/units/wait';
+import { writeUnits } from '@muster/control/units/write-units';
 import { NotFoundError } from '@muster/core';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type {
@@ -11,17 +22,13 @@ import { incrementalListQuery } from '@muster/protocol/schemas/queries';
 import * as requests from '@muster/protocol/schemas/requests';
 import * as schemas from '@muster/protocol/schemas/unit-responses';
 import { waitProgressLine } from '@muster/protocol/schemas/wait-line';
-import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
 import { addAuditUnits } from '../http/audit.ts';
-import type { ApiContext } from '../http/context.ts';
 import { sendJson, jsonLines } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { readJson } from '../http/request-body.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { incrementalListHandler, snapshotRead } from '../lists/list-handlers.ts';
 import { etcdOutageField, snapshotForRequest } from '../lists/list-snapshot.ts';
-import { renderStates, renderUnitDetail, renderUnits } from '../render/render.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import {
   readDestroyRequest,
@@ -31,13 +38,6 @@ import {
   readWaitRequest,
   unitNameInPath,
 } from '../v1/read-request.ts';
-import { destroyUnits } from './destroy-units.ts';
-import { waitByDirectPolling } from './direct-polling.ts';
-import { explainUnit, planUnits } from './explain-units.ts';
-import { restoreHoldField } from './held-requests.ts';
-import { writeAndLintUnits } from './lint-units.ts';
-import { waitForUnits } from './wait.ts';
-import { writeUnits } from './write-units.ts';
 
 const unitErrors = [
   'confined',

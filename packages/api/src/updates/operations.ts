@@ -1,4 +1,10 @@
 import * as Type from '@sinclair/typebox';
+import { renderOutdatedUnits } from '@muster/control/updates/render-outdated';
+import { renderAbsentUpdateRows, renderOsUpdates } from '@muster/control/updates/render-updates';
+import { writeUpdateGroup } from '@muster/control/updates/write-group';
+import { actOnPackageRollout } from '@muster/control/updates/write-packages';
+import { previewReboot, requestReboot } from '@muster/control/updates/write-reboot';
+import { writePackageSkips } from '@muster/control/updates/write-skips';
 import type { ClusterSnapshot } from '@muster/core';
 import { drainProgressResponse } from '@muster/protocol/schemas/move-responses';
 import { listFreshnessQuery, rebootQuery } from '@muster/protocol/schemas/queries';
@@ -12,12 +18,6 @@ import { snapshotForRequest, etcdOutageField } from '../lists/list-snapshot.ts';
 import { validateBody, validateQuery, readValidJson } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
-import { renderOutdatedUnits } from './render-outdated.ts';
-import { renderAbsentUpdateRows, renderOsUpdates } from './render-updates.ts';
-import { writeUpdateGroup } from './write-group.ts';
-import { actOnPackageRollout } from './write-packages.ts';
-import { previewReboot, requestReboot } from './write-reboot.ts';
-import { writePackageSkips } from './write-skips.ts';
 
 export const osUpdateOperations: OperationsByPath = {
   '/v1/machines/{id}/reboot': {

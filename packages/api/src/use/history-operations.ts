@@ -1,15 +1,15 @@
+import { perServer } from '@muster/control/common/context';
+import type { ApiContext } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
+import { collectUsageHistory, localUsageHistory } from '@muster/control/use/collect-history';
+import { machinesToPollForUsage } from '@muster/control/use/collect-usage';
+import { pollMachines } from '@muster/control/use/poll-machines';
 import * as schemas from '@muster/protocol/schemas/history-schemas';
-import { perServer } from '../http/context.ts';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
-import { HttpError } from '../http/http-error.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
 import { machineIdInPath, projectInPath } from '../v1/read-request.ts';
-import { collectUsageHistory, localUsageHistory } from './collect-history.ts';
-import { machinesToPollForUsage } from './collect-usage.ts';
-import { pollMachines } from './poll-machines.ts';
 
 const rounds = perServer(() => new StreamLimit(20, 'requests for the history of machines'));
 

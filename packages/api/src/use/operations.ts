@@ -1,3 +1,14 @@
+import { perServer } from '@muster/control/common/context';
+import {
+  collectRouteTraffic,
+  localCopyTraffic,
+  localRouteTraffic,
+} from '@muster/control/use/collect-traffic';
+import {
+  collectUsage,
+  localUsageSample,
+  machinesToPollForUsage,
+} from '@muster/control/use/collect-usage';
 import {
   copyTrafficResponse,
   localTrafficResponse,
@@ -7,12 +18,9 @@ import {
   usageQuery,
   usageResponse,
 } from '@muster/protocol/schemas/use-schemas';
-import { perServer } from '../http/context.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import type { OperationsByPath } from '../v1/openapi.ts';
-import { collectRouteTraffic, localCopyTraffic, localRouteTraffic } from './collect-traffic.ts';
-import { collectUsage, localUsageSample, machinesToPollForUsage } from './collect-usage.ts';
 import { historyOperations } from './history-operations.ts';
 
 const rounds = perServer(() => new StreamLimit(20, 'requests for the use of units'));

@@ -1,12 +1,12 @@
 import { createApiClient } from '@muster/client';
+import type { Peers } from '@muster/control/common/peers';
+import { fakePeers } from '@muster/control/testing/fake-peers';
+import { collectUsage, machinesToPollForUsage } from '@muster/control/use/collect-usage';
 import type { UsageBody } from '@muster/protocol';
 import { countersOf } from '../../../core/src/testing/counters.ts';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
-import type { Peers } from '../http/peers.ts';
-import { fakePeers } from '../testing/fake-peers.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { TrustedCluster } from '../testing/trusted-cluster.ts';
-import { collectUsage, machinesToPollForUsage } from './collect-usage.ts';
 
 jest.setTimeout(30_000);
 

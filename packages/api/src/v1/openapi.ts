@@ -1,4 +1,5 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
+import type { ApiContext } from '@muster/control/common/context';
 import { groupBy } from '@muster/core';
 import { identityName, tokenId } from '@muster/protocol/schemas/access-schemas';
 import { bundleDigest } from '@muster/protocol/schemas/bundle-schemas';
@@ -9,7 +10,6 @@ import { projectName } from '@muster/protocol/schemas/project-schemas';
 import { machineId, unitName } from '@muster/protocol/schemas/requests';
 import { routeHostName } from '@muster/protocol/schemas/route-responses';
 import { updateGroupName } from '@muster/protocol/schemas/update-schemas';
-import type { ApiContext } from '../http/context.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { allowsDeployers, isMutatingRequest } from '../http/permission.ts';
 import type { EndpointAccessRule } from '../http/permission.ts';

@@ -1,3 +1,4 @@
+import { matchesSchema } from '@muster/control/common/matches-schema';
 import { InvalidInputError, reservedNameProblem, unique } from '@muster/core';
 import type { JournalQuery } from '@muster/core';
 import type { UnitsDryRunRequest, UnitWriteRequest, WaitRequest } from '@muster/protocol';
@@ -16,7 +17,6 @@ import {
   waitRequest,
 } from '@muster/protocol/schemas/requests';
 import type { HttpExchange } from '../http/exchange.ts';
-import { matchesSchema } from '../http/matches-schema.ts';
 import { validateBody, validateQuery } from './check-body.ts';
 
 /*

@@ -4,8 +4,8 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync } f
 import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import type { BackupStreamFactory } from '@muster/api';
 import { checkBackup } from '@muster/cluster-backup';
+import type { BackupStreamFactory } from '@muster/control/common/context';
 import {
   fakeSnapshot,
   newKey,

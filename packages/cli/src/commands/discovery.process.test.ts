@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { forgetMachine } from '@muster/api';
+import { forgetMachine } from '@muster/control/machines/write-losses';
 import { recordVersion } from '@muster/core';
 import type { StateReport } from '@muster/core';
 import { requestAt } from '../../../api/src/testing/fixture.ts';

@@ -1,16 +1,16 @@
 import { rmSync } from 'node:fs';
 import path from 'node:path';
+import { assetMergeKey } from '@muster/control/files/merge-assets';
+import type { AssetMerge } from '@muster/control/files/merge-assets';
+import { setLimits } from '@muster/control/limits/write-limits';
+import { applyProject } from '@muster/control/projects/apply-project';
 import { parseUnitFile } from '@muster/core';
 import { verifyConfinedText } from '@muster/core/confinement';
 import { sourcesWithDigests } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
-import { createExplainer } from '@muster/scheduler';
-import { assetMergeKey } from '../../../api/src/files/merge-assets.ts';
-import type { AssetMerge } from '../../../api/src/files/merge-assets.ts';
-import { setLimits } from '../../../api/src/limits/write-limits.ts';
-import { applyProject } from '../../../api/src/projects/apply-project.ts';
-import { m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
 import { writeFiles } from '@muster/project-files/testing';
+import { createExplainer } from '@muster/scheduler';
+import { m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
 
 // This cluster has no leader, so the tests complete the revisions. files/cluster.lab.test.ts has real ones.
 

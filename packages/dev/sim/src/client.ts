@@ -1,5 +1,5 @@
+import { writeUnits } from '@muster/control/units/write-units';
 import { bumpRestartCounter } from '@muster/core';
-import { writeUnits } from '@muster/api';
 import type { Clock, Unit, UnitRegistry } from '@muster/core';
 import type { Directory } from './changes/directory.ts';
 import { isProjectRequest, requestForProject } from './changes/project-requests.ts';

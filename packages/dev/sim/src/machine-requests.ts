@@ -1,13 +1,10 @@
-import { createExplainer } from '@muster/scheduler';
+import { beginRebalance } from '@muster/control/cluster/write-rebalance';
+import { requestUnitMove } from '@muster/control/machines/move-unit';
+import { forgetMachine } from '@muster/control/machines/write-losses';
+import { writeCordon, requestDrain } from '@muster/control/machines/write-maintenance';
+import { requestReboot } from '@muster/control/updates/write-reboot';
 import type { Clock, UnitRegistry } from '@muster/core';
-import {
-  beginRebalance,
-  forgetMachine,
-  requestUnitMove,
-  writeCordon,
-  requestDrain,
-  requestReboot,
-} from '@muster/api';
+import { createExplainer } from '@muster/scheduler';
 import type { Operation } from './plan.ts';
 
 /** Requests about machines, and for moves of units. */

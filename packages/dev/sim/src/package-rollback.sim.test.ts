@@ -1,4 +1,5 @@
-import { requestReboot, writeCordon } from '@muster/api';
+import { writeCordon } from '@muster/control/machines/write-maintenance';
+import { requestReboot } from '@muster/control/updates/write-reboot';
 import { isRecoveringFromUpdate } from '@muster/core';
 import { PackageCluster } from './in-memory/package-cluster.ts';
 import { Random } from './random.ts';

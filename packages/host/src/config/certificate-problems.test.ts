@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createPeers, getFromPeer } from '../../../api/src/http/peers.ts';
+import { createPeers, getFromPeer } from '@muster/control/common/peers';
 import { ListenerSet } from '../../../api/src/listen/listener-set.ts';
 import { checkCertificates } from './certificate-problems.ts';
 import type { Config } from './config-model.ts';

@@ -1,4 +1,4 @@
-import type { TlsMaterial } from '@muster/api';
+import type { TlsMaterial } from '@muster/control/common/peers';
 import { decodeLeniently } from '@muster/core';
 import { readFileWithSizeLimit } from '../runtime/read-file.ts';
 import type { ApiTlsPaths, EtcdTls } from './config-model.ts';

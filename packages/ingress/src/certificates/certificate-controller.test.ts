@@ -1,5 +1,5 @@
 import { inspect } from 'node:util';
-import { retryCertificateOrder } from '../../../api/src/routes/retry-order.ts';
+import { retryCertificateOrder } from '@muster/control/routes/retry-order';
 import { CertificateCluster, dayMs, directory } from '../testing/certificate-cluster.ts';
 import { AcmeError } from './issuers.ts';
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
-import { HttpError } from '@muster/api';
-import type { BackupStorageClaimer } from '@muster/api';
 import type { BackupManifest } from '@muster/cluster-backup';
+import type { BackupStorageClaimer } from '@muster/control/common/context';
+import { HttpError } from '@muster/control/common/errors';
 import { messageOf } from '@muster/core';
 import { openRestic, ResticError } from './restic.ts';
 import type { Restic } from './restic.ts';

@@ -1,4 +1,4 @@
-import { syncBackupSecrets } from '@muster/api';
+import { syncBackupSecrets } from '@muster/control/credentials/backup-secrets';
 import { messageOf } from '@muster/core';
 import type { ClockAndLog, ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { backupPauseOf, clusterBackupIntervalMs } from '@muster/core/recovery';

@@ -1,5 +1,5 @@
-import type { TlsMaterial } from '@muster/api';
 import { httpRequestOnce } from '@muster/client';
+import type { TlsMaterial } from '@muster/control/common/peers';
 import { parseRecord } from '@muster/core';
 
 /**

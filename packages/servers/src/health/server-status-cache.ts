@@ -1,4 +1,4 @@
-import type { ServerHealthSource } from '@muster/api';
+import type { ServerHealthSource } from '@muster/control/common/context';
 import { withTimeout } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { isMemberDownOrCutOff } from '@muster/core/recovery';

@@ -1,4 +1,6 @@
-import { forgetMachine, requestDrain, revokeCertificates } from '@muster/api';
+import { revokeCertificates } from '@muster/control/access/revoke';
+import { forgetMachine } from '@muster/control/machines/write-losses';
+import { requestDrain } from '@muster/control/machines/write-maintenance';
 import type { DepartureStep, Roster } from '@muster/registry';
 import { etcdUserOf } from '@muster/trust';
 import type { MemberContext } from './member-context.ts';

@@ -1,11 +1,11 @@
-import { HttpError } from '@muster/api';
-import type { EtcdAccessHooks } from '@muster/api';
+import type { EtcdAccessHooks } from '@muster/control/common/cluster-access';
+import { HttpError } from '@muster/control/common/errors';
 import { ConflictError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { Membership } from '@muster/host';
 import type { EtcdAdmin } from '@muster/registry';
-import { etcdEndpointAddresses } from './plan-members.ts';
 import { addServerToRoster, alreadyServerError } from './add-server.ts';
+import { etcdEndpointAddresses } from './plan-members.ts';
 
 /** Returns the hooks that update etcd when a machine joins or its certificates are revoked. */
 export function createJoinAndRevokeHooks(

@@ -1,7 +1,7 @@
 import { isIP } from 'node:net';
 import { join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import type { MachineInOutage } from '@muster/api';
+import type { MachineInOutage } from '@muster/control/common/peers';
 import { isMachineRole } from '@muster/core';
 import type { AccessRegistry, Identity, JsonFields, Machine } from '@muster/core';
 import { quorumStatusOf } from '@muster/core/recovery';

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
-import { recordFile } from '@muster/host';
-import type { TlsMaterial } from '@muster/api';
+import type { TlsMaterial } from '@muster/control/common/peers';
 import { forEachLimited } from '@muster/core';
 import type { Identity, JsonFields } from '@muster/core';
 import type { SignedRestoreNotice } from '@muster/core/recovery';
+import { recordFile } from '@muster/host';
 import type { StateFile } from '@muster/host';
 import { maxConcurrentCalls, sendRestoreNotice } from './ask-machines.ts';
 import type { MachineCallOptions } from './ask-machines.ts';

@@ -1,4 +1,4 @@
-import type { LocalEtcdStatusApi } from '@muster/api';
+import type { LocalEtcdStatusApi } from '@muster/control/common/context';
 import { InvalidInputError, ReconcileLoop, warnOnce, withTimeout } from '@muster/core';
 import type { IdentityView } from '@muster/core';
 import type {
@@ -12,14 +12,14 @@ import { readApiTls, systemctl, tlsPaths, serviceUrl } from '@muster/host';
 import type { EtcdIdentityFile } from '@muster/host';
 import { hostOfEndpoint } from '@muster/registry';
 import type { LocalServerHealth } from '../health/local-server-health.ts';
-import type { ClusterAdmissionState } from './admission.ts';
 import { etcdService } from '../members/local-etcd.ts';
 import type { MemberContext } from '../members/member-context.ts';
-import { LastStoreContactFile, pollForRestoreNotice } from './poll-for-restore.ts';
+import type { ClusterAdmissionState } from './admission.ts';
 import { RestoreNoticeHandler } from './follow-notices.ts';
 import { lastKnownAddresses, MachineAddressFile } from './known-machines.ts';
 import { verifyNoticeWithLocalCa } from './notice-files.ts';
 import { RestoreNoticeSender } from './notice-sender.ts';
+import { LastStoreContactFile, pollForRestoreNotice } from './poll-for-restore.ts';
 import { RevocationFile } from './revocation-file.ts';
 import { RestoreNoticeLoop } from './server-rounds.ts';
 import { StoreLivenessTracker } from './store-watch.ts';

@@ -6,9 +6,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseEnv } from 'node:util';
-import type { TlsMaterial } from '@muster/api';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
+import type { TlsMaterial } from '@muster/control/common/peers';
 import type { Authorities, Identity, MachineRole } from '@muster/core';
 import type { Restore } from '@muster/core/recovery';
 import { openEtcdAdmin } from '@muster/registry';

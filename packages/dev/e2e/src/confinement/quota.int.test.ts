@@ -1,12 +1,12 @@
 // needs: etcd
-import { applyProject } from '@muster/api';
+import { setLimits } from '@muster/control/limits/write-limits';
+import { applyProject } from '@muster/control/projects/apply-project';
 import { MusterError, currentProjectRevision } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { EtcdStore, MemoryIdentityStore, openRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
 import { createExplainer, Scheduler } from '@muster/scheduler';
 import { Random } from '@muster/sim/random';
-import { setLimits } from '../../../../api/src/limits/write-limits.ts';
 import { silentLog } from '../../../../registry/src/fake-registry.ts';
 import { createKeyBuilder } from '../../../../registry/src/records/keys.ts';
 import { realClock } from '../../../../registry/src/store/real-clock.ts';

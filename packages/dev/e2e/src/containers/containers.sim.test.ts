@@ -1,4 +1,4 @@
-import { requestDrain } from '@muster/api';
+import { requestDrain } from '@muster/control/machines/write-maintenance';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 import { FakeContainers } from '@muster/systemd';
 

@@ -1,4 +1,4 @@
-import { findClusterProblems } from '@muster/api';
+import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { createExplainer } from '@muster/scheduler';
 import { FakeContainers } from '@muster/systemd';
 import { ProjectCluster } from '../projects/project-cluster.ts';

@@ -1,8 +1,9 @@
-import { findClusterProblems, forgetMachine } from '@muster/api';
+import { planDataRestore } from '@muster/control/data/plan-data-restore';
+import { forgetMachine } from '@muster/control/machines/write-losses';
+import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { backedUpDirectories } from '@muster/core';
 import type { ClusterSnapshot, UnitState } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
-import { planDataRestore } from '../../../../api/src/data/plan-data-restore.ts';
 import { dueBackupDuty } from '../../../../data/src/machine/backup-duties.ts';
 import { backupFaultsOf } from '../../../../data/src/machine/backup-records.ts';
 import type { BackupRecord } from '../../../../data/src/machine/backup-records.ts';

@@ -1,4 +1,4 @@
-import { setCredential, undoCredential } from '@muster/api';
+import { setCredential, undoCredential } from '@muster/control/credentials/write-credential';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 const service = (fleet: string): string =>

@@ -1,4 +1,4 @@
-import { requestDrain } from '@muster/api';
+import { requestDrain } from '@muster/control/machines/write-maintenance';
 import { describeDownload, FilesNoSpaceError, makeManifest } from '@muster/core/files';
 import type { Manifest, BundleMountHost } from '@muster/core/files';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';

@@ -1,7 +1,7 @@
+import { renderStates } from '@muster/control/render/render';
+import { waitOutcome } from '@muster/control/units/wait-outcome';
 import { describeFailedOutcome, unitProgress } from '@muster/core';
 import type { HealthCheckState, Condition, UnitState } from '@muster/core';
-import { renderStates } from '../../../../api/src/render/render.ts';
-import { waitOutcome } from '../../../../api/src/units/wait-outcome.ts';
 import { PlannedCluster } from '../../../../scheduler/src/testing/planned-cluster.ts';
 
 const stopped = { activeState: 'inactive', subState: 'dead' };

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
-import { destroyUnits, writeUnits } from '@muster/api';
+import { destroyUnits } from '@muster/control/units/destroy-units';
+import { writeUnits } from '@muster/control/units/write-units';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
 
 /**

@@ -1,4 +1,6 @@
-import { renderOsUpdates, writeCordon, requestDrain, writeUpdateGroup } from '@muster/api';
+import { writeCordon, requestDrain } from '@muster/control/machines/write-maintenance';
+import { renderOsUpdates } from '@muster/control/updates/render-updates';
+import { writeUpdateGroup } from '@muster/control/updates/write-group';
 import { recordVersion } from '@muster/core';
 import type { MachineOsStatus, RebootTask } from '@muster/core';
 import type { UpdateGroupPatch, OsUpdatesBody } from '@muster/protocol';

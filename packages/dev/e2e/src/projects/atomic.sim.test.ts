@@ -1,4 +1,4 @@
-import { undoFailedRevisions } from '@muster/api';
+import { undoFailedRevisions } from '@muster/control/projects/atomic-undo';
 import type { UnitRegistry } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';

@@ -1,10 +1,8 @@
-import {
-  requestUnitMove,
-  retryFailedChange,
-  waitForUnits,
-  requestDrain,
-  writeUnits,
-} from '@muster/api';
+import { requestUnitMove } from '@muster/control/machines/move-unit';
+import { requestDrain } from '@muster/control/machines/write-maintenance';
+import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
+import { waitForUnits } from '@muster/control/units/wait';
+import { writeUnits } from '@muster/control/units/write-units';
 import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';

@@ -1,4 +1,4 @@
-import { renderCredentialRestarts } from '@muster/api';
+import { renderCredentialRestarts } from '@muster/control/credentials/render-credentials';
 import type { UnitWriteRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';

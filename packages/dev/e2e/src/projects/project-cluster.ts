@@ -1,4 +1,7 @@
-import { applyProject, planProject, planUnits, renderRollout, writeUnits } from '@muster/api';
+import { applyProject, planProject } from '@muster/control/projects/apply-project';
+import { renderRollout } from '@muster/control/projects/render-projects';
+import { planUnits } from '@muster/control/units/explain-units';
+import { writeUnits } from '@muster/control/units/write-units';
 import type { ClusterSnapshot } from '@muster/core';
 import type {
   ProjectAppliedBody,

@@ -1,4 +1,5 @@
-import { requestUnitMove, requestDrain } from '@muster/api';
+import { requestUnitMove } from '@muster/control/machines/move-unit';
+import { requestDrain } from '@muster/control/machines/write-maintenance';
 import type { ProjectPlanBody } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { FakeContainers } from '@muster/systemd';

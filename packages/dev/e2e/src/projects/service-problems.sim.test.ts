@@ -1,4 +1,5 @@
-import { findClusterProblems, requestReboot } from '@muster/api';
+import { findClusterProblems } from '@muster/control/problems/find-problems';
+import { requestReboot } from '@muster/control/updates/write-reboot';
 import { createExplainer } from '@muster/scheduler';
 import type { MemoryMachine } from '@muster/sim/in-memory/cluster';
 import { ProjectCluster, template } from './project-cluster.ts';

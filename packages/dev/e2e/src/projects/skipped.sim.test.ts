@@ -1,7 +1,8 @@
-import { requestUnitMove, requestDrain } from '@muster/api';
+import { requestUnitMove } from '@muster/control/machines/move-unit';
+import { requestDrain } from '@muster/control/machines/write-maintenance';
+import { renderStates } from '@muster/control/render/render';
 import { clusterProblemsOf } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
-import { renderStates } from '../../../../api/src/render/render.ts';
 import { fileOf, ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

@@ -1,4 +1,5 @@
-import { applyProject, retryFailedChange } from '@muster/api';
+import { applyProject } from '@muster/control/projects/apply-project';
+import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
 import type { Clock, UnitRegistry } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import type { Operation } from '../plan.ts';

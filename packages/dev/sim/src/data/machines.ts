@@ -1,4 +1,4 @@
-import type { DataMachines } from '@muster/api';
+import type { DataMachines } from '@muster/control/data/machines';
 import type { Clock } from '@muster/core';
 import { ContactLostError, LockRefusedError } from '@muster/data';
 import type { DataScript, DataSteps } from '@muster/data';

@@ -1,11 +1,8 @@
-import {
-  applyProject,
-  cancelDataOperation,
-  findClusterProblems,
-  HttpError,
-  requestDataOperation,
-  runDataOperations,
-} from '@muster/api';
+import { HttpError } from '@muster/control/common/errors';
+import { cancelDataOperation, requestDataOperation } from '@muster/control/data/request-operation';
+import { runDataOperations } from '@muster/control/data/run-operations';
+import { findClusterProblems } from '@muster/control/problems/find-problems';
+import { applyProject } from '@muster/control/projects/apply-project';
 import { MusterError } from '@muster/core';
 import type { DataOperation } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';

@@ -1,9 +1,7 @@
-import {
-  applyProject,
-  destroyUnits,
-  storeAndReplicateBundle,
-  rankReplicasForUpload,
-} from '@muster/api';
+import { rankReplicasForUpload } from '@muster/control/files/holders';
+import { storeAndReplicateBundle } from '@muster/control/files/keep-bundle';
+import { applyProject } from '@muster/control/projects/apply-project';
+import { destroyUnits } from '@muster/control/units/destroy-units';
 import type { Manifest } from '@muster/core/files';
 import { MemoryBundleStore } from '@muster/files';
 import type { ProjectApplyRequest } from '@muster/protocol';

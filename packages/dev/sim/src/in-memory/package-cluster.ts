@@ -1,9 +1,7 @@
-import {
-  actOnPackageRollout,
-  renderOsUpdates,
-  writePackageSkips,
-  writeUpdateGroup,
-} from '@muster/api';
+import { renderOsUpdates } from '@muster/control/updates/render-updates';
+import { writeUpdateGroup } from '@muster/control/updates/write-group';
+import { actOnPackageRollout } from '@muster/control/updates/write-packages';
+import { writePackageSkips } from '@muster/control/updates/write-skips';
 import { clusterProblemsOf } from '@muster/core';
 import type { PackageReport, PackageUpdates } from '@muster/core';
 import type { OsUpdatesBody, PackageAction, UpdateGroupPatch } from '@muster/protocol';

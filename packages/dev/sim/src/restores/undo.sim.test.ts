@@ -1,9 +1,9 @@
 // suite: nightly
-import { applyProject } from '@muster/api';
+import { applyProject } from '@muster/control/projects/apply-project';
+import { destroyUnits } from '@muster/control/units/destroy-units';
 import { previewRestoreAcceptance } from '@muster/core/recovery';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
-import { destroyUnits } from '../../../../api/src/units/destroy-units.ts';
 import { RestoredCluster } from './restored-cluster.ts';
 import type { Backup } from './restored-cluster.ts';
 

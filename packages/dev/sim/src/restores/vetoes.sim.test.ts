@@ -1,4 +1,4 @@
-import { destroyUnits } from '../../../../api/src/units/destroy-units.ts';
+import { destroyUnits } from '@muster/control/units/destroy-units';
 import { RestoredCluster } from './restored-cluster.ts';
 import type { Backup } from './restored-cluster.ts';
 

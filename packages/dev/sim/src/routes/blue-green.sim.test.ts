@@ -1,8 +1,8 @@
-import { applyProject } from '@muster/api';
+import { applyProject } from '@muster/control/projects/apply-project';
 import { isSurgeName } from '@muster/core';
 import type { LeaderCampaign, Leadership } from '@muster/core';
-import type { ProjectApplyRequest } from '@muster/protocol';
 import { backendNameOf } from '@muster/ingress';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { requestForMachine } from '../machine-requests.ts';
 import { serversOf } from './haproxy.ts';

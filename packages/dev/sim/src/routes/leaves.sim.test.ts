@@ -1,5 +1,5 @@
 import type { Agent } from '@muster/agent';
-import { destroyUnits } from '@muster/api';
+import { destroyUnits } from '@muster/control/units/destroy-units';
 import { backendNameOf } from '../../../../ingress/src/haproxy/tables.ts';
 import { request } from '../client.ts';
 import { requestForMachine } from '../machine-requests.ts';

@@ -1,4 +1,5 @@
-import { applyProject, destroyUnits } from '@muster/api';
+import { applyProject } from '@muster/control/projects/apply-project';
+import { destroyUnits } from '@muster/control/units/destroy-units';
 import { messageOf, MusterError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';

@@ -1,4 +1,5 @@
-import { applyProject, renderRollout } from '@muster/api';
+import { applyProject } from '@muster/control/projects/apply-project';
+import { renderRollout } from '@muster/control/projects/render-projects';
 import { messageOf } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol';

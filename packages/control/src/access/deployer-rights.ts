@@ -1,0 +1,67 @@
+import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { confinedProjectOf, readConfinedMark } from '@muster/core/confinement';
+import { bundlesNamedIn } from '@muster/core/files';
+import { HttpError } from '../common/errors.ts';
+import { viewCatchUpTimeoutMs } from '../common/retry.ts';
+
+/** Returns a snapshot that contains the project's limits, or null if the project has none. */
+export async function snapshotWithProjectLimits(
+  units: UnitRegistry,
+  project: string,
+): Promise<ClusterSnapshot | null> {
+  const view = await units.cluster();
+  if (view.snapshot().limits.has(project)) return view.snapshot();
+  // The limits may have been set a moment ago, so wait for the view to catch up.
+  const revision = await units.projects.modRevision(project);
+  const snapshot = await view.atLeast(revision, viewCatchUpTimeoutMs);
+  return snapshot.limits.has(project) ? snapshot : null;
+}
+
+export function projectNotConfinedError(project: string): HttpError {
+  const message = `project ${project} has no limits, so its deployers are only readers: ask an admin for "musterctl limits set ${project}"`;
+  return new HttpError(403, 'forbidden', message);
+}
+
+export function isFileConfinedToProject(
+  { files }: ClusterSnapshot,
+  project: string,
+  hash: string,
+): boolean {
+  return readConfinedMark(files.get(hash) ?? '')?.project === project;
+}
+
+/**
+ * Whether a unit name belongs to a confined project. The unit need not exist. A unit that an older
+ * musterd has stored under the project's prefix does not belong to it.
+ */
+export function projectOwnsUnitName(
+  snapshot: ClusterSnapshot,
+  project: string,
+  name: string,
+): boolean {
+  if (confinedProjectOf(name, snapshot.units, [project]) === null) return false;
+  const unit = snapshot.units.get(name);
+  if (unit === undefined) return true;
+  return unit.project?.name === project && isFileConfinedToProject(snapshot, project, unit.hash);
+}
+
+/** Whether a machine has or had the unit. Elsewhere the name could mean one of the host's units. */
+export function wasUnitOnMachine(
+  snapshot: ClusterSnapshot,
+  name: string,
+  machine: string,
+): boolean {
+  const { machines = [], left = [] } = snapshot.placements.get(name) ?? {};
+  if (snapshot.assignments.get(name)?.has(machine) === true) return true;
+  return [...machines, ...left].some((each) => each.machine === machine);
+}
+
+/** Returns the digests of the bundles that the stored revisions of a project name. */
+export function bundleDigestsOfProject(
+  snapshot: ClusterSnapshot,
+  project: string,
+): ReadonlySet<string> {
+  const revisions = [...(snapshot.projectRevisions.get(project)?.values() ?? [])];
+  const hashes = new Set(revisions.flatMap(({ units }) => [...units.values()].map((u) => u.hash)));
+  return new Set([...hashes].flatMap((hash) => bundlesNamedIn(snapshot.files.get(hash) ?? '')));
+}

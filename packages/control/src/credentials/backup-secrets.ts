@@ -1,0 +1,105 @@
+import {
+  backupSecretOf,
+  backupUnitsOf,
+  ConflictError,
+  currentFileOf,
+  lastOption,
+  unitsWithBackup,
+} from '@muster/core';
+import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { allProjectLimits, owningProjectOf } from '@muster/core/confinement';
+import {
+  backupSecretAuthor,
+  formatResticEnv,
+  isGeneratedBackupSecret,
+  projectBackupVariables,
+} from '@muster/core/recovery';
+import type { ResticVariables } from '@muster/core/recovery';
+import { HttpError } from '../common/errors.ts';
+import { retryOnConflict } from '../common/retry.ts';
+
+/** Deployers can read each secret with their project's prefix, so those never get the storage's keys. */
+function isOpenToDeployers(snapshot: ClusterSnapshot, project: string): boolean {
+  return owningProjectOf(backupSecretOf(project), allProjectLimits(snapshot).keys()) !== null;
+}
+
+/** Returns the projects that have a unit with `Backup=`, or still have the secret for one. */
+export function projectsWithBackups(snapshot: ClusterSnapshot): string[] {
+  const suffix = backupSecretOf('');
+  const ofSecrets = [...snapshot.credentials.keys()]
+    .filter((name) => name.endsWith(suffix))
+    .map((name) => name.slice(0, -suffix.length));
+  const ofUnits = unitsWithBackup(snapshot).flatMap(
+    (unit) => snapshot.units.get(unit)?.project?.name ?? [],
+  );
+  return [...new Set([...ofSecrets, ...ofUnits])];
+}
+
+/**
+ * Creates, updates or removes the secrets of these projects, so that they match the cluster's
+ * backup storage. A secret that a user has set stays as it is.
+ */
+export async function syncBackupSecrets(
+  { backupStorage, credentials }: UnitRegistry,
+  snapshot: ClusterSnapshot,
+  now: number,
+  projects: readonly string[] = projectsWithBackups(snapshot),
+): Promise<void> {
+  for (const project of projects) {
+    const name = backupSecretOf(project);
+    const done = await retryOnConflict<unknown>(async () => {
+      const stored = await credentials.read(name);
+      const previous = stored?.credential ?? null;
+      if (previous !== null && !isGeneratedBackupSecret(previous)) return true;
+      // The setting is read second, so that old keys cannot replace newer ones.
+      const setting = await backupStorage.read();
+      if (setting === null || isOpenToDeployers(snapshot, project))
+        return previous === null || credentials.remove(name, previous.modRevision);
+      const value = Buffer.from(formatResticEnv(projectBackupVariables(setting.secrets, project)));
+      if (stored?.value.equals(value)) return true;
+      const origin = { by: backupSecretAuthor, at: Math.round(now) };
+      return credentials.set({ name, value, origin, restartsUnits: false, previous });
+    });
+    if (done === null) throw new ConflictError(`${name} is being changed by others, try again`);
+  }
+}
+
+/**
+ * Whether a unit's backup job is skipped while the project has no secret. With a secret of the
+ * project's own, the job keeps the text that 0.4.0 has given it.
+ */
+export function isBackupJobOptional(
+  snapshot: ClusterSnapshot,
+  project: string,
+  unit: string,
+): boolean {
+  const secret = snapshot.credentials.get(backupSecretOf(project));
+  if (secret === undefined || isGeneratedBackupSecret(secret)) return true;
+  const stored = currentFileOf(snapshot, backupUnitsOf(unit).job);
+  return lastOption(stored, 'Unit', 'ConditionPathExists') !== null;
+}
+
+/** Warns a unit with `Backup=` if its project has nowhere to back up to. */
+export function missingStorageWarnings(snapshot: ClusterSnapshot, project: string): string[] {
+  const secret = backupSecretOf(project);
+  if (snapshot.credentials.has(secret)) return [];
+  if (snapshot.backupStorage !== null && !isOpenToDeployers(snapshot, project)) return [];
+  return [
+    `its data are not backed up until there is storage: run "musterctl backup-storage set FILE", or set the secret ${secret}`,
+  ];
+}
+
+/** The secret of a project reaches workers, while the cluster's backups give root everywhere. */
+export function assertOtherPassword(
+  name: string,
+  value: Uint8Array,
+  cluster: ResticVariables,
+): void {
+  // The text may be meant for a shell or for systemd, and need not be valid for either.
+  const assignments = Buffer.from(value)
+    .toString()
+    .matchAll(/RESTIC_PASSWORD=(["']?)(.*?)\1(?:\s+#.*|\s*)$/gm);
+  if (![...assignments].some(([, , password]) => password === cluster['RESTIC_PASSWORD'])) return;
+  const message = `the secret ${name}, which workers can get, has the same RESTIC_PASSWORD= as the cluster's backups, which give root: use two different passwords`;
+  throw new HttpError(409, 'refused', message);
+}

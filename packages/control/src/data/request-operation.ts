@@ -1,0 +1,223 @@
+import {
+  canCancelDataOperation,
+  currentFileOf,
+  dataOperationCommand,
+  InvalidInputError,
+  messageOf,
+  NotFoundError,
+} from '@muster/core';
+import type { ClusterSnapshot, DataOperation, DataOperationState } from '@muster/core';
+import { clientHelperName, inheritedState, initialState, parseClientHelper } from '@muster/data';
+import type { StoredUnitFile } from '@muster/data';
+import type { DataOperationRequest } from '@muster/protocol';
+import { assertFeatureSupported } from '../common/assert-supported.ts';
+import type { PlanningWriteContext, WriteContext } from '../common/context.ts';
+import { HttpError } from '../common/errors.ts';
+import { retryWithSnapshot } from '../common/retry.ts';
+import { planDataMove } from '../machines/plan-data-move.ts';
+import { planDataRestore } from './plan-data-restore.ts';
+
+interface StoredOperation {
+  readonly revision: number;
+  /** Null if the unit of a move is on that machine already. */
+  readonly operation: DataOperation | null;
+}
+
+type Wish = DataOperationRequest & { readonly unit: string };
+
+const busyText = 'the operation is changing, try again';
+/** More attempts than usual, because the leader writes the record before each step. */
+const maxCancelAttempts = 30;
+
+export function storedUnitFile(snapshot: ClusterSnapshot, name: string): StoredUnitFile | null {
+  const unit = snapshot.units.get(name);
+  if (unit === undefined) return null;
+  const { options } = currentFileOf(snapshot, name);
+  return { options, desiredState: unit.desiredState, project: unit.project?.name };
+}
+
+/** Returns the operation that a musterctl carries out itself, or has left unfinished. */
+export function clientOperationOf(
+  snapshot: ClusterSnapshot,
+  subject: Pick<DataOperationState, 'kind' | 'unit'>,
+): DataOperationState | null {
+  const helper = storedUnitFile(snapshot, clientHelperName(subject));
+  try {
+    return helper && parseClientHelper(subject, helper);
+  } catch (error) {
+    throw new HttpError(409, 'not-now', messageOf(error));
+  }
+}
+
+/**
+ * Asks the leader for a move with data or a restore. If the same one is under way, it is returned.
+ * @throws {HttpError} 409 if it is impossible; nothing was written then
+ */
+export async function requestDataOperation(
+  writer: PlanningWriteContext,
+  unit: string,
+  request: DataOperationRequest,
+): Promise<StoredOperation> {
+  const { kind, machine, timeoutMs } = request;
+  if ((kind === 'restore') !== (request.snapshot !== undefined))
+    throw new InvalidInputError('a restore needs a snapshot, and a move takes none');
+  const hasOptions = request.source !== undefined || request.partial === true;
+  if (hasOptions && (request.snapshot ?? 'empty') === 'empty')
+    throw new InvalidInputError('source and partial need the id of a snapshot');
+  return retryWithSnapshot(writer, busyText, async (snapshot) => {
+    const { revision } = snapshot;
+    const stored = snapshot.dataOperations.get(unit);
+    if (stored !== undefined && stored.result === undefined) {
+      if (stored.to === machine && stored.snapshot === request.snapshot)
+        return { revision, operation: stored };
+      const hasLostTarget = stored.kind === 'restore' && !snapshot.machines.has(stored.to);
+      if (!hasLostTarget) throw unfinishedError(snapshot, stored);
+    }
+    const earlier = stored?.phase === 'over' ? undefined : stored;
+    if (earlier !== undefined && earlier.kind !== kind) throw unfinishedError(snapshot, earlier);
+    assertFeatureSupported(snapshot, hasOptions ? 'restoreOptions' : 'dataOperations');
+    const plan = kind === 'move' ? planMove : planRestore;
+    const state = plan(writer, snapshot, { ...request, unit }, earlier);
+    if (state === null) return { revision, operation: null };
+    assertLeaderReaches(snapshot, state);
+    return store(writer, {
+      ...state,
+      origin: writer.origin,
+      requestedAt: revision,
+      timeoutMs,
+      messages: [],
+      modRevision: stored?.modRevision ?? 0,
+    });
+  });
+}
+
+function planMove(
+  writer: PlanningWriteContext,
+  snapshot: ClusterSnapshot,
+  { kind, unit, machine: to }: Wish,
+  stored: DataOperation | undefined,
+): DataOperationState | null {
+  const now = writer.clock.now();
+  if (stored !== undefined && writer.units.dataOperations.isFromBackup(stored, snapshot)) {
+    const remedy = `find out which machine has the data, and end it with musterctl data cancel --force ${unit}`;
+    throw new HttpError(
+      409,
+      'not-now',
+      `the unfinished move of ${unit} may come from a backup of the cluster: ${remedy}`,
+    );
+  }
+  const earlier = stored ?? clientOperationOf(snapshot, { kind, unit });
+  if (earlier === null) {
+    const { from, units } = planDataMove(snapshot, writer.explainer, { name: unit, machine: to });
+    if (from === to) return null;
+    const fresh = initialState({ kind, unit, from, to, units }, now);
+    // By the id, the new machine recognizes a copy that an undone move could not remove.
+    const last = snapshot.dataOperations.get(unit);
+    const isUndone = last?.result === 'failed' || last?.result === 'canceled';
+    return isUndone && last.from === from && last.to === to ? { ...fresh, id: last.id } : fresh;
+  }
+  if (earlier.to !== to) throw unfinishedError(snapshot, earlier);
+  const state = initialState({ kind, unit, from: earlier.from, to, units: [unit] }, now);
+  // The state of a musterctl may still change, so the leader takes it over once it has the locks.
+  return { ...state, id: earlier.id, ...(stored && inheritedState(state, stored)) };
+}
+
+function planRestore(
+  writer: PlanningWriteContext,
+  snapshot: ClusterSnapshot,
+  wish: Wish,
+  stored: DataOperation | undefined,
+): DataOperationState {
+  const { kind, unit, machine: to } = wish;
+  const { units } = planDataRestore(withoutOperationOf(snapshot, unit), writer.explainer, unit, to);
+  const state: DataOperationState = {
+    ...initialState({ kind, unit, to, units, snapshot: wish.snapshot }, writer.clock.now()),
+    source: wish.source,
+    isPartial: wish.partial || undefined,
+  };
+  if (stored === undefined || stored.phase === 'reverting') return state;
+  // A record from a backup does not know what has happened to the data since.
+  const phase = writer.units.dataOperations.isFromBackup(stored, snapshot)
+    ? 'stopped'
+    : stored.phase;
+  return { ...state, ...inheritedState(state, { ...stored, phase }) };
+}
+
+/** The plans refuse units with an unfinished operation, so they must not see the one that they serve. */
+export function withoutOperationOf(snapshot: ClusterSnapshot, unit: string): ClusterSnapshot {
+  const dataOperations = new Map(snapshot.dataOperations);
+  dataOperations.delete(unit);
+  return { ...snapshot, dataOperations };
+}
+
+/** musterctl may still reach a machine without a TCP listener, through that machine's socket. */
+function assertLeaderReaches(
+  { machines, leader }: ClusterSnapshot,
+  { from, to }: DataOperationState,
+): void {
+  for (const id of [from ?? to, to]) {
+    if (id !== leader?.machine && machines.get(id)?.apiUrl === null)
+      throw new HttpError(502, 'machine-unreachable', `the leader cannot call machine ${id}`);
+  }
+}
+
+function unfinishedError(
+  { machines }: ClusterSnapshot,
+  state: DataOperationState | DataOperation,
+): HttpError {
+  const { kind, unit, to } = state;
+  const finish = dataOperationCommand(state, machines.get(to)?.hostname ?? to);
+  const end = 'requestedAt' in state ? `data cancel ${unit}` : `destroy ${clientHelperName(state)}`;
+  const remedy = `finish it with "${finish}", or end it with "musterctl ${end}"`;
+  return new HttpError(
+    409,
+    'not-now',
+    `${unit} is busy, because a ${kind} of its data is unfinished: ${remedy}`,
+  );
+}
+
+/**
+ * Asks the leader to undo an operation. With `force`, it ends at once, and everything stays as it is.
+ * @throws {HttpError} 409 if it cannot be undone any more
+ */
+export function cancelDataOperation(
+  writer: WriteContext,
+  unit: string,
+  force = false,
+): Promise<StoredOperation> {
+  const attempt = async (snapshot: ClusterSnapshot): Promise<StoredOperation | null> => {
+    const stored = snapshot.dataOperations.get(unit);
+    if (stored === undefined || stored.phase === 'over')
+      throw new NotFoundError(`no move or restore of ${unit} is unfinished`);
+    if (force) {
+      const error = `${writer.origin.by} has ended the ${stored.kind} by force`;
+      const end = { error, endedAt: writer.clock.now(), waitsFor: undefined, bytes: undefined };
+      return store(writer, { ...stored, ...end, phase: 'over', result: 'abandoned' });
+    }
+    if (stored.result === undefined) {
+      if (stored.isCanceled || stored.phase === 'reverting')
+        return { revision: snapshot.revision, operation: stored };
+      if (canCancelDataOperation(stored)) return store(writer, { ...stored, isCanceled: true });
+    }
+    const remedy = 'say --force to end it and leave the units and their data as they are';
+    throw new HttpError(
+      409,
+      'not-now',
+      `it is too late to undo the ${stored.kind} of ${unit}: ${remedy}`,
+    );
+  };
+  return retryWithSnapshot(writer, busyText, attempt, maxCancelAttempts);
+}
+
+/** Returns null after a conflict. */
+async function store(
+  { units }: WriteContext,
+  operation: DataOperation,
+): Promise<StoredOperation | null> {
+  const written = await units.dataOperations.write(
+    operation.unit,
+    operation,
+    operation.modRevision,
+  );
+  return written.type === 'written' ? { revision: written.revision, operation } : null;
+}

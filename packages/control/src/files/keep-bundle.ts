@@ -1,0 +1,177 @@
+import type { ClusterSnapshot, ClusterView, Machine } from '@muster/core';
+import { FilesNoSpaceError } from '@muster/core/files';
+import type {
+  Digest,
+  BundleContentStream,
+  Manifest,
+  FileSelection,
+  ServedBundles,
+} from '@muster/core/files';
+import type { BundleStoredBody } from '@muster/protocol';
+import { assertFeatureSupported } from '../common/assert-supported.ts';
+import type { ApiContext } from '../common/context.ts';
+import { HttpError } from '../common/errors.ts';
+import { viewCatchUpTimeoutMs } from '../common/retry.ts';
+import {
+  formatMachineName,
+  replicasWithBundle,
+  machineHasBundle,
+  machinesWithBundle,
+  presentBundleReplicas,
+} from './holders.ts';
+
+export type BundleUploadContext = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
+  readonly signal: AbortSignal;
+};
+
+export interface BundleUpload {
+  readonly manifest: Manifest;
+  readonly files: BundleContentStream;
+  readonly downloads: readonly string[];
+}
+
+/** How long to wait for replicas. A new leader picks them within this time. */
+const pickingMs = 15_000;
+/** How long to wait for a replica that is full or stopped, in case it recovers or is replaced. */
+const recoveryMs = 15_000;
+/** The timeout for replication: a minute, plus a second per megabyte. Fetching goes on after it. */
+const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
+
+/**
+ * Adds a bundle to this replica's store, writes its record, and waits until it is replicated. Each
+ * step is idempotent, so the same upload finishes one that crashed, and repairs a lost bundle.
+ */
+export async function storeAndReplicateBundle(
+  context: BundleUploadContext,
+  store: ServedBundles,
+  upload: BundleUpload,
+): Promise<BundleStoredBody> {
+  const { units, clock } = context;
+  const { digest, bytes, files } = upload.manifest;
+  await addBundle(context, store, upload);
+  const record = { digest, bytes, files, isSafe: false, downloads: upload.downloads };
+  const begun = clock.monotonic();
+  let written = await units.bundles.note(record);
+  for (;;) {
+    const view = await units.cluster();
+    const snapshot = await view.atLeast(written.modRevision, viewCatchUpTimeoutMs);
+    const copies = copiesOf(snapshot, digest);
+    const isAlone = copies.count > 0 && copies.lacking.every(cannotFetch);
+    const isLate = clock.monotonic() - begun >= (isAlone ? recoveryMs : fetchingMs(bytes));
+    // One copy is enough if the other replicas are full or stopped, or no fix could be deployed. It
+    // is also enough for a bundle that was safe before, because the upload is then a repair.
+    const isOneEnough = isAlone || (written.isSafe && copies.count > 0);
+    const bundle = snapshot.bundles.get(digest);
+    if (copies.areEnough || (isLate && isOneEnough)) {
+      const machines = machinesWithBundle(snapshot, digest).length;
+      const warnings = copies.count > 1 ? [] : [onlyCopy(snapshot, digest, copies)];
+      const revision = bundle === undefined ? null : await units.bundles.markSafe(bundle);
+      if (revision !== null) return { revision, digest, machines, warnings };
+    } else if (isLate) throw tooFewCopies(snapshot, copies);
+    // If the record is gone, write it again, because the other replicas fetch only recorded
+    // bundles.
+    if (bundle !== undefined) await nextChange(context, view, snapshot);
+    else written = await units.bundles.note(record);
+  }
+}
+
+/**
+ * Waits for a snapshot in which a replica is present.
+ * @throws {HttpError} after a timeout
+ */
+export async function waitForAnyReplica(context: BundleUploadContext): Promise<ClusterSnapshot> {
+  const { units, clock } = context;
+  const begun = clock.monotonic();
+  for (;;) {
+    const view = await units.cluster();
+    const snapshot = await view.atLeast(1, viewCatchUpTimeoutMs);
+    if (presentBundleReplicas(snapshot).length > 0) return snapshot;
+    assertFeatureSupported(snapshot, 'files');
+    if (clock.monotonic() - begun >= pickingMs) throw noBundleReplicaError(snapshot);
+    await nextChange(context, view, snapshot);
+  }
+}
+
+export function noBundleReplicaError(snapshot: ClusterSnapshot | null): HttpError {
+  const absent =
+    snapshot?.bundleReplicas?.machines.filter((id) => !snapshot.machines.has(id)) ?? [];
+  const why =
+    absent.length > 0
+      ? `the machines that keep files are absent (${absent.join(', ')}): bring one back`
+      : 'no machine keeps files: that takes a machine that runs units, is a server if the cluster has servers, and has a TCP address in api.listen unless it is the only one';
+  return new HttpError(503, 'no-keeper', why);
+}
+
+async function addBundle(
+  { self, signal }: BundleUploadContext,
+  store: ServedBundles,
+  { manifest, files }: BundleUpload,
+): Promise<void> {
+  const open = async (missing: FileSelection): Promise<BundleContentStream> => {
+    if (missing.every((bits, i) => (bits & ~(files.selection[i] ?? 0)) === 0)) return files;
+    const message = 'the keeper lacks more files than were sent: send them again';
+    throw new HttpError(409, 'tree-missing', message);
+  };
+  try {
+    await store.add(manifest, open, { signal });
+  } catch (cause) {
+    if (!(cause instanceof FilesNoSpaceError)) throw cause;
+    const message = `machine ${self.machineId} (${self.hostname}) cannot keep the files: ${cause.message}`;
+    throw new HttpError(507, cause.code, message, { cause });
+  }
+}
+
+interface Copies {
+  /** The number of replicas that have the bundle. Other machines do not count: a worker may lie. */
+  readonly count: number;
+  readonly lacking: readonly Machine[];
+  readonly areEnough: boolean;
+}
+
+function copiesOf(snapshot: ClusterSnapshot, digest: Digest): Copies {
+  const count = replicasWithBundle(snapshot, digest).length;
+  const lacking = presentBundleReplicas(snapshot).filter(
+    ({ id }) => !machineHasBundle(snapshot, id, digest),
+  );
+  return { count, lacking, areEnough: count >= 2 || (count === 1 && lacking.length === 0) };
+}
+
+function cannotFetch({ awaySince, lacksRoomForTrees }: Machine): boolean {
+  return awaySince !== null || lacksRoomForTrees === true;
+}
+
+function whyLacking(machine: Machine): string {
+  const name = `machine ${formatMachineName(machine)}`;
+  if (machine.awaySince !== null) return `${name} has no running musterd`;
+  if (machine.lacksRoomForTrees) return `${name} has no room`;
+  return `${name} has not fetched them, and the log of its musterd says why`;
+}
+
+function onlyCopy(snapshot: ClusterSnapshot, digest: Digest, { lacking }: Copies): string {
+  const names = replicasWithBundle(snapshot, digest).map(formatMachineName).join(', ');
+  const why = lacking.length === 0 ? '' : `, because ${lacking.map(whyLacking).join(' and ')}`;
+  return `only machine ${names} keeps the files${why}; if the one copy is lost, they have to be sent again`;
+}
+
+function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): HttpError {
+  if (lacking.length === 0) return noBundleReplicaError(snapshot);
+  const reasons = lacking.map(whyLacking).join('; ');
+  const message = `the files have arrived, but not on two keepers: ${reasons}. Mend that and try again. To go on with one copy, stop musterd on the keepers that do not fetch, and start it again after the upload`;
+  return new HttpError(503, 'files-few-copies', message);
+}
+
+/** Resolves when the view has another snapshot, or after a second. */
+async function nextChange(
+  { clock, signal }: BundleUploadContext,
+  view: ClusterView,
+  seen: ClusterSnapshot,
+): Promise<void> {
+  const changed = new AbortController();
+  const unsubscribe = view.onChange(() => changed.abort());
+  try {
+    if (view.snapshot() === seen) await clock.sleep(1000, changed.signal);
+  } finally {
+    unsubscribe();
+  }
+  signal.throwIfAborted();
+}

@@ -1,0 +1,120 @@
+import { ConflictError, shortList, tryParseUnitFile } from '@muster/core';
+import type { AccessRegistry, ClusterSnapshot, UnitRegistry } from '@muster/core';
+import { hasProjectPrefix, unitOwnedDirectories } from '@muster/core/confinement';
+import type { ProjectLimitsWrite } from '@muster/core/confinement';
+import { isGeneratedBackupSecret, isRestorePending } from '@muster/core/recovery';
+import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
+import { shortTokenId } from '@muster/trust';
+import type { WriteContext } from '../common/context.ts';
+import { HttpError } from '../common/errors.ts';
+import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
+import { assertLimitsRemovable, decideProjectLimits } from './decide-limits.ts';
+import { renderLimits } from './render-limits.ts';
+
+/** An attempt is repeated only after another write has succeeded, so this is no busy loop. */
+const maxAttempts = 20;
+
+/** @throws {MusterError} if the limits are invalid, or claim resources that others use */
+export function setLimits(
+  { units, origin, clock }: Pick<WriteContext, 'units' | 'origin' | 'clock'>,
+  project: string,
+  request: LimitsRequest,
+): Promise<LimitsWrittenBody> {
+  return write(units, project, (snapshot) => {
+    const { limits, warnings } = decideProjectLimits(snapshot, project, request);
+    assertNoStorageKeys(snapshot, project);
+    const stored = snapshot.limits.get(project);
+    const createdAt =
+      stored?.createdAt ?? leftoverTime(snapshot, project, stored?.origin.at ?? clock.now());
+    return { limits: { ...limits, origin, createdAt }, warnings };
+  });
+}
+
+function assertNoStorageKeys({ credentials }: ClusterSnapshot, project: string): void {
+  for (const [name, credential] of credentials) {
+    if (!hasProjectPrefix(project, name) || !isGeneratedBackupSecret(credential)) continue;
+    const message = `the deployers of ${project} could read the keys of the backup storage in ${name}: first run "musterctl credential remove ${name}"`;
+    throw new HttpError(409, 'refused', message);
+  }
+}
+
+/** Gives limits that 0.3.0 wrote their `createdAt`, before an apply can name another directory. */
+export async function dateOlderLimits(units: UnitRegistry, project: string): Promise<void> {
+  const { limits, restore } = (await units.cluster()).snapshot();
+  const isDue = limits.has(project) && limits.get(project)?.createdAt === undefined;
+  if (!isDue || isRestorePending(restore)) return;
+  await write(units, project, (snapshot) => {
+    const stored = snapshot.limits.get(project);
+    if (stored === undefined)
+      throw new ConflictError(`the limits of ${project} are gone, try again`);
+    const createdAt = stored.createdAt ?? leftoverTime(snapshot, project, stored.origin.at ?? 0);
+    return { limits: { ...stored, createdAt }, warnings: [] };
+  });
+}
+
+/** Returns `time`, or 0 if the project has used a directory with its bare name, which is its own. */
+function leftoverTime(snapshot: ClusterSnapshot, project: string, time: number): number {
+  const { projectRevisions, files, pins } = snapshot;
+  const named = [...(projectRevisions.get(project)?.values() ?? [])]
+    .flatMap(({ units }) => [...units])
+    .flatMap(([name, { hash }]) =>
+      unitOwnedDirectories(name, tryParseUnitFile(files.get(hash)) ?? { options: [] }),
+    );
+  const left = [...pins.values()].flatMap((pin) => (pin.project === project && pin.data) || []);
+  const bare = new RegExp(`^/var/\\w+/${project}(?![\\w.-])`);
+  return [...named, ...left].some((path) => bare.test(path)) ? 0 : time;
+}
+
+/** Refuses if the project has deployers. One that is added concurrently cannot apply anyway. */
+export async function removeLimits(
+  { units, clock }: WriteContext,
+  project: string,
+  access: AccessRegistry | undefined,
+): Promise<LimitsWrittenBody> {
+  const [holders = [], tokens = []] = await Promise.all([access?.holders(), access?.tokens()]);
+  const deployers = [...holders.filter(({ revoked }) => revoked === undefined), ...tokens].filter(
+    (each) => each.project === project && each.expiresAt > clock.now(),
+  );
+  return write(units, project, (snapshot) => {
+    assertLimitsRemovable(snapshot, project);
+    const [first] = deployers;
+    if (first === undefined) return { limits: null, warnings: [] };
+    const names = new Set(deployers.flatMap(({ name }) => name ?? []));
+    const verb =
+      'hash' in first
+        ? `token revoke ${shortTokenId(first.hash)}`
+        : `certificate revoke ${first.name}`;
+    const message = `project ${project} has deployers or tokens for them (${shortList([...names])}): revoke each, as with "musterctl ${verb}"`;
+    throw new HttpError(409, 'in-use', message);
+  });
+}
+
+/** The transaction fails if an apply of the project, other limits or a claim of hosts come first. */
+async function write(
+  units: UnitRegistry,
+  project: string,
+  decide: (
+    snapshot: ClusterSnapshot,
+  ) => Pick<ProjectLimitsWrite, 'limits'> & { warnings: string[] },
+): Promise<LimitsWrittenBody> {
+  const view = await units.cluster();
+  // No single key shows the last submit or a removal, so only a full refresh is sure to see them.
+  await view.refresh(viewCatchUpTimeoutMs);
+  const body = await retryOnConflict(async () => {
+    const lastClaim = await units.lastClaim();
+    const changed = await units.projects.modRevision(project);
+    const snapshot = await view.atLeast(Math.max(1, changed), viewCatchUpTimeoutMs);
+    const { limits, warnings } = decide(snapshot);
+    const expect = {
+      lastClaim,
+      limits: snapshot.limits.get(project)?.modRevision ?? 0,
+      project: snapshot.projects.get(project)?.modRevision ?? 0,
+    };
+    const revision = await units.projects.writeLimits({ project, limits, expect });
+    if (revision === null) return null;
+    const after = await view.atLeast(revision, viewCatchUpTimeoutMs);
+    return { revision, limits: limits && renderLimits(after, limits), warnings };
+  }, maxAttempts);
+  if (body !== null) return body;
+  throw new ConflictError(`project ${project} is being changed by others, try again`);
+}

@@ -1,0 +1,32 @@
+import type { ClusterSnapshot, DataOperation } from '@muster/core';
+import { HttpError } from '../common/errors.ts';
+
+function unfinishedOperationOf(
+  snapshot: ClusterSnapshot,
+  units: readonly string[],
+): DataOperation | undefined {
+  return [...snapshot.dataOperations.values()].find(
+    (each) => each.phase !== 'over' && each.units.some((unit) => units.includes(unit)),
+  );
+}
+
+/** Returns why no other move or restore may touch the data of these units, or null. */
+export function dataOperationRefusal(
+  snapshot: ClusterSnapshot,
+  units: readonly string[],
+): string | null {
+  const operation = unfinishedOperationOf(snapshot, units);
+  if (operation === undefined) return null;
+  return `a ${operation.kind} of its data is unfinished; see musterctl data status`;
+}
+
+/** @throws {HttpError} 409, because a plain move could put the unit on a partial copy of its data */
+export function assertNoRunningDataOperation(snapshot: ClusterSnapshot, name: string): void {
+  const operation = unfinishedOperationOf(snapshot, [name]);
+  if (operation === undefined || operation.result !== undefined) return;
+  throw new HttpError(
+    409,
+    'not-now',
+    `${name} cannot be moved now: ${dataOperationRefusal(snapshot, [name])}`,
+  );
+}

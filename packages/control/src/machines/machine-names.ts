@@ -1,0 +1,65 @@
+import { getOrCreate, withTimeout } from '@muster/core';
+import type { ClusterSnapshot, Identity } from '@muster/core';
+import type { MachineNamesBody } from '@muster/protocol';
+import type { ApiContext } from '../common/context.ts';
+import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines.ts';
+
+/** Records that are in memory are returned at once, so a longer wait means that they are not. */
+const cacheWaitMs = 500;
+
+/** Returns the last known names if etcd has no leader and its records are not cached. Else null. */
+export async function machineNamesWithoutEtcd(
+  context: ApiContext,
+): Promise<MachineNamesBody | null> {
+  const known = (await context.machinesInOutage?.()) ?? [];
+  if (known.length === 0) return null;
+  const view = await withTimeout(context.units.cluster(), cacheWaitMs, context.clock).catch(
+    () => null,
+  );
+  if (view !== null) return null;
+  const machines = known.map(({ id, names }) => ({ id, names, state: 'absent' as const }));
+  return { revision: 0, machines: machines.sort((a, b) => (a.id < b.id ? -1 : 1)) };
+}
+
+/**
+ * Collects every host name and address that any record has of a machine. An absent machine has no
+ * record of its own, and a certificate keeps the host name with which the machine has joined.
+ */
+export function renderMachineNames(
+  snapshot: ClusterSnapshot,
+  holders: Iterable<Identity>,
+): MachineNamesBody {
+  const names = new Map<string, Set<string>>();
+  const hostnames = new Map<string, string>();
+  const add = (id: string, hostname?: string | null, address?: string | null): void => {
+    if (hostname != null && !hostnames.has(id)) hostnames.set(id, hostname);
+    const known = getOrCreate(names, id, () => new Set());
+    for (const name of [hostname, address]) if (name != null) known.add(name);
+  };
+  for (const { id, hostname, address } of snapshot.machines.values()) add(id, hostname, address);
+  for (const { id } of renderAbsentMachines(snapshot)) add(id);
+  for (const id of snapshot.settings.keys()) add(id);
+  for (const { machine, hostname } of snapshot.pins.values()) add(machine, hostname);
+  for (const [id, { task }] of snapshot.maintenance) {
+    add(id, task?.type === 'reboot' ? task.hostname : null);
+  }
+  for (const byMachine of snapshot.addresses.values()) {
+    for (const { machine, hostname, ip } of byMachine.values()) add(machine, hostname, ip);
+  }
+  const members = new Set(names.keys());
+  for (const { name, hostname, address, revoked } of holders) {
+    if (hostname === null) continue;
+    add(name, hostname, address);
+    if (revoked === undefined) members.add(name);
+  }
+  for (const [id, hostname] of snapshot.hostnames ?? []) add(id, hostname);
+  const machines = [...names].map(([id, known]) => {
+    const stateIfAbsent = members.has(id) ? 'absent' : 'former';
+    const state = isMachineAbsent(snapshot, id) ? stateIfAbsent : 'present';
+    const hostname =
+      (state === 'present' ? undefined : snapshot.hostnames?.get(id)) ?? hostnames.get(id);
+    const named = hostname === undefined ? {} : { hostname };
+    return { id, state, ...named, names: [...known] } as const;
+  });
+  return { revision: snapshot.revision, machines: machines.sort((a, b) => (a.id < b.id ? -1 : 1)) };
+}

@@ -1,0 +1,116 @@
+import {
+  currentFactsOf,
+  currentFileOf,
+  dataDirectoriesOf,
+  dataRestoreHelperPrefix,
+  directoryContains,
+  holderAssignmentsOf,
+  NotFoundError,
+  optionValues,
+  outermostPaths,
+  podmanVolumesOf,
+} from '@muster/core';
+import type { ClusterSnapshot, PlacementExplainer, PlannedMove } from '@muster/core';
+import { noteAgainstPin } from '@muster/core/recovery';
+import type { DataMovePlanBody } from '@muster/protocol';
+import { assertFeatureSupported } from '../common/assert-supported.ts';
+import { HttpError } from '../common/errors.ts';
+import { dataOperationRefusal } from './data-operation-refusal.ts';
+import { jobsRunAgainByMove } from './move-unit.ts';
+
+/**
+ * Returns the units and directories that `musterctl move --with-data` has to move.
+ * @throws {HttpError} 409 if the move is impossible, or would leave data behind
+ */
+export function planDataMove(
+  snapshot: ClusterSnapshot,
+  explainer: PlacementExplainer,
+  { name, machine }: { readonly name: string; readonly machine: string },
+): DataMovePlanBody {
+  const refusal = (reason: string): HttpError =>
+    new HttpError(409, 'not-now', `${name} cannot be moved with its data: ${reason}`);
+  const factsOf = (unit: string) => currentFactsOf(snapshot, unit);
+  if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
+  assertFeatureSupported(snapshot, 'dataMoves');
+  if (!factsOf(name).isSticky)
+    throw refusal('it lacks Sticky=yes; add that, or name the sticky unit that it follows');
+  const busy = dataOperationRefusal(snapshot, [name]);
+  if (busy !== null) throw refusal(busy);
+  const [holder] = holderAssignmentsOf(snapshot, name);
+  if (holder === undefined) throw refusal('it is on no machine; load it, or see musterctl explain');
+  if (noteAgainstPin(snapshot, name) !== null)
+    throw refusal('a restore has left it with old data; see musterctl status');
+  if (holder.machine === machine)
+    return { from: machine, units: [], launched: [], directories: [], runAgain: [] };
+  const move = explainer.move(snapshot, name, machine);
+  if (typeof move === 'string') throw refusal(move);
+  const { from, units } = move;
+  const isRestoring = (helper: string): boolean =>
+    helper.startsWith(dataRestoreHelperPrefix) &&
+    optionValues(currentFileOf(snapshot, helper), 'X-Restore', 'Loaded').some((unit) =>
+      units.includes(unit),
+    );
+  if ([...snapshot.units.keys()].some(isRestoring))
+    throw refusal('a restore of its data is unfinished; see musterctl status');
+  const isUpdating = (unit: string): boolean =>
+    snapshot.assignments.get(unit)?.get(from)?.hash !== snapshot.units.get(unit)?.hash;
+  const updating = units.find(isUpdating);
+  if (updating !== undefined)
+    throw refusal(`${updating} has an unfinished update; see musterctl rollout`);
+  // A follower with `Sticky=no` may lose its own data.
+  const withData = units.filter(
+    (unit) => factsOf(unit).isSticky || factsOf(unit).dataToKeep.length > 0,
+  );
+  const directories = outermostPaths(withData.flatMap((unit) => dataDirectoriesOf(snapshot, unit)));
+  const otherDataOf = (unit: string): string[] =>
+    factsOf(unit).data.filter((source) => !podmanVolumesOf(snapshot, unit).includes(source));
+  const left = [...directories, ...withData.flatMap(otherDataOf)].find(
+    (path) =>
+      !isMovable(path) || !directories.some((directory) => directoryContains(directory, path)),
+  );
+  if (left !== undefined)
+    throw refusal(
+      `${left} is no plain StateDirectory= or volume of a Quadlet file; copy the data by hand`,
+    );
+  if (directories.length === 0)
+    throw refusal('it has no StateDirectory= or named volume; copy the data by hand');
+  const shared = sharedDirectoryRefusal(snapshot, move, directories);
+  if (shared !== null) throw refusal(shared);
+  const launched = units.filter((unit) => snapshot.units.get(unit)?.desiredState === 'launched');
+  const runAgain = jobsRunAgainByMove(snapshot, explainer, move);
+  return { from, units, launched, directories, runAgain };
+}
+
+/** Finds a unit outside the move that would be parted from its data, or from these directories. */
+export function sharedDirectoryRefusal(
+  snapshot: ClusterSnapshot,
+  { units, from, to }: Pick<PlannedMove, 'units' | 'from' | 'to'>,
+  directories: readonly string[],
+): string | null {
+  for (const name of snapshot.units.keys()) {
+    const machine = [from, to].find(
+      (id) => snapshot.assignments.get(name)?.has(id) || snapshot.pins.get(name)?.machine === id,
+    );
+    if (machine === undefined || units.includes(name)) continue;
+    const facts = currentFactsOf(snapshot, name);
+    if (machine === from && facts.isSticky && facts.machineOf.some((peer) => units.includes(peer)))
+      return `${name} follows it, but is not loaded; load it first`;
+    const own = dataDirectoriesOf(snapshot, name);
+    // A mount of a parent such as /var/lib is not about these data, but a state directory is.
+    const shared = directories.find(
+      (directory) =>
+        [...own, ...facts.data].some((path) => directoryContains(directory, path)) ||
+        own.some((path) => directoryContains(path, directory)),
+    );
+    if (shared === undefined) continue;
+    const remedy =
+      machine === from ? 'tie it to this unit with MachineOf=' : 'choose another machine';
+    return `${name} also uses ${shared} on ${snapshot.machines.get(machine)?.hostname ?? machine}; ${remedy}`;
+  }
+  return null;
+}
+
+/** Excludes muster's own state, and paths with a specifier that only systemd can expand. */
+function isMovable(path: string): boolean {
+  return !/%|\/\.\.(?:\/|$)|^\/var\/lib(?:\/private|\/muster(?:\/.*)?)?$|[\\\s]$/.test(path);
+}

@@ -1,0 +1,121 @@
+import {
+  currentProjectRevision,
+  hasFailedUnit,
+  planAtomicUndo,
+  ReconcileLoop,
+  stuckRolloutMs,
+  warnOnce,
+} from '@muster/core';
+import type { ClockAndLog, ClusterSnapshot, ClusterView, ProjectRevision } from '@muster/core';
+import type { RolloutBody } from '@muster/protocol';
+import { HttpError, isRefusal } from '../common/errors.ts';
+import { applyProject, planProject } from './apply-project.ts';
+import type { ProjectApplyContext } from './apply-project.ts';
+import { isUndoneOnFailure, renderRollout } from './render-projects.ts';
+
+export type AtomicUndoContext = Omit<ProjectApplyContext, 'origin'> & ClockAndLog;
+
+/**
+ * Undoes the failed revisions of `apply --atomic` while this musterd leads. Both the undo and its
+ * refusal are conditional on the project's record, so a second or a former leader changes nothing.
+ */
+export async function undoFailedRevisions(
+  context: AtomicUndoContext,
+  view: Pick<ClusterView, 'snapshot' | 'onChange'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clock, log } = context;
+  /** Since when each failed revision has been seen failing, by its create revision. */
+  let failedSince = new Map<number, number>();
+  const pass = async (): Promise<void> => {
+    const snapshot = view.snapshot();
+    const now = clock.monotonic();
+    const failed = [...snapshot.projects.keys()].flatMap(
+      (name) => failureOf(context, snapshot, name) ?? [],
+    );
+    const keys = failed.map(({ revision }) => revision.createRevision);
+    failedSince = new Map(keys.map((key) => [key, failedSince.get(key) ?? now]));
+    if (failed.length > 0) loop.kick();
+    const due = failed.filter(
+      ({ revision }) => now - (failedSince.get(revision.createRevision) ?? now) >= stuckRolloutMs,
+    );
+    const results = await Promise.allSettled(due.map((each) => settle(context, snapshot, each)));
+    for (const result of results) if (result.status === 'rejected') throw result.reason;
+  };
+  const onFailure = warnOnce(log, 'undoing a failed revision failed, will try again');
+  // A pass computes whole rollouts, so it must not take much of the scheduler's time.
+  const restMs = (passMs: number): number => Math.max(500, 10 * passMs);
+  const loop = new ReconcileLoop({ clock, pass, resyncMs: 60_000, restMs, onFailure });
+  const unsubscribe = view.onChange(() => loop.kick());
+  await loop.run(signal);
+  unsubscribe();
+}
+
+interface Failure {
+  readonly revision: ProjectRevision;
+  readonly rollout: RolloutBody;
+}
+
+function failureOf(
+  { explainer }: AtomicUndoContext,
+  snapshot: ClusterSnapshot,
+  name: string,
+): Failure | null {
+  const project = snapshot.projects.get(name);
+  const revision = project && currentProjectRevision(snapshot, project);
+  if (!revision || !isUndoneOnFailure(snapshot, project, revision)) return null;
+  const rollout = renderRollout(snapshot, explainer, name);
+  return hasFailedUnit(rollout) ? { revision, rollout } : null;
+}
+
+/** Stores the undo or its refusal. A refusal is final, so that no undo disturbs a repair by hand. */
+async function settle(
+  context: AtomicUndoContext,
+  snapshot: ClusterSnapshot,
+  failure: Failure,
+): Promise<void> {
+  const { project: name, number } = failure.revision;
+  const project = snapshot.projects.get(name);
+  const why = await undo(context, snapshot, failure).catch((error: unknown) => {
+    // The next pass decides anew if the cluster has changed, or if etcd or a bundle replica was
+    // unavailable.
+    if (!isRefusal(error)) throw error;
+    return error.code === 'stale-plan' || error.code === 'conflict' ? null : error.message;
+  });
+  if (why === null || project === undefined) return;
+  const refused = { ...project, notUndone: { number, why } };
+  if (await context.units.projects.switchTo({ project: refused, revision: null, expired: [] }))
+    context.log.warn({ project: name, number, why }, 'a failed revision is not undone');
+}
+
+/** Returns the refusal, or null if the undo is stored. */
+async function undo(
+  context: AtomicUndoContext,
+  snapshot: ClusterSnapshot,
+  { revision, rollout }: Failure,
+): Promise<string | null> {
+  const { project, number, units, createRevision } = revision;
+  const writer: ProjectApplyContext = {
+    ...context,
+    origin: { by: revision.origin.by, at: context.clock.now() },
+    undoes: { number, why: rollout.why ?? '' },
+    precondition: (latest) => {
+      if (failureOf(context, latest, project)?.revision.createRevision !== createRevision)
+        throw new HttpError(409, 'stale-plan', `revision ${number} no longer fails`);
+    },
+  };
+  const isNew = (unit: string): boolean =>
+    (snapshot.units.get(unit)?.createRevision ?? Infinity) > createRevision;
+  const applied = {
+    fileOf: (name: string) => snapshot.files.get(units.get(name)?.hash ?? ''),
+    created: new Set([...units.keys()].filter(isNew)),
+  };
+  const planned = await planAtomicUndo(applied, rollout, (request) =>
+    planProject(writer, project, request),
+  );
+  if ('refusal' in planned) return planned.refusal;
+  const stored = await applyProject(writer, project, { ...planned.request, plan: planned.plan.id });
+  const { warnings } = stored;
+  context.log.info({ project, ...writer.undoes, warnings }, 'a failed revision is undone');
+  return null;
+}

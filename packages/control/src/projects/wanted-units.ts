@@ -1,0 +1,226 @@
+import {
+  generateBackupUnits,
+  InvalidInputError,
+  lastOption,
+  maxProjectUnits,
+  NotFoundError,
+  tryParseUnitFile,
+  parseUnitName,
+  serializeUnitFile,
+  templateOf,
+  UnitFileSyntaxError,
+  unitsWithBackup,
+} from '@muster/core';
+import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
+import type { ProjectLimits } from '@muster/core/confinement';
+import type { ProjectApplyRequest } from '@muster/protocol';
+import { assertNoUnitRefusals, HttpError, unitRefusal } from '../common/errors.ts';
+import type { UnitRefusal } from '../common/errors.ts';
+import { isBackupJobOptional } from '../credentials/backup-secrets.ts';
+import type { NewUnitFile } from '../files/check-texts.ts';
+import { addSandboxOptions } from '../limits/confine-units.ts';
+import type { CachingUnitFileParser } from '../units/check-requests.ts';
+import { planGeneratedSecrets, withFixedPort } from './plan-secrets.ts';
+import type { PlannedSecret } from './plan-secrets.ts';
+
+/** The units that a request wants a project to have, and where they come from. */
+export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 'restores'> {
+  readonly units: ReadonlyMap<string, WantedUnit>;
+  /** The normalised file of each unit, by hash. */
+  readonly files: ReadonlyMap<string, string>;
+  readonly commit?: string;
+  /** The secrets of `GenerateSecret=`, including those that are set. */
+  readonly secrets?: readonly PlannedSecret[];
+}
+
+type RequestedUnit = NonNullable<ProjectApplyRequest['units']>[number];
+
+interface Reading {
+  readonly reader: CachingUnitFileParser;
+  /** Null if the project is not confined, so that its files get no sandbox. */
+  readonly limits: ProjectLimits | null;
+}
+
+const maxSubjectLength = 200;
+
+/** @throws {MusterError} when a unit file is wrong, or there is nothing to undo or to destroy */
+export function wantedProjectContent(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  { units, undo, destroy, forgetRuns, commit, atomic }: ProjectApplyRequest,
+  reading: Reading,
+): WantedProjectContent {
+  if ([units !== undefined, undo !== undefined, destroy === true].filter(Boolean).length !== 1) {
+    throw new InvalidInputError('body must have exactly one of units, undo and destroy');
+  }
+  if (forgetRuns === true && destroy !== true)
+    throw new InvalidInputError('forgetRuns needs destroy');
+  if (units !== undefined) {
+    const own = readUnits(snapshot, units, reading);
+    const place = { project: project.name, clusterId: snapshot.clusterId };
+    const jobs = unitsWithBackup(own)
+      .filter((name) => own.units.get(name)?.desiredState !== 'inactive')
+      .flatMap((name) => {
+        const isOptional = isBackupJobOptional(snapshot, project.name, name);
+        return generateBackupUnits(own, name, { ...place, isOptional });
+      });
+    const secrets = planGeneratedSecrets(snapshot, own, reading.limits);
+    const all = [...units.map((unit) => withPortOfSecret(unit, secrets)), ...jobs];
+    const isSame = all.every((unit, index) => unit === units[index]);
+    const read = { ...(isSame ? own : readUnits(snapshot, all, reading)), secrets };
+    if (commit === undefined) return read;
+    const subject = commit.subject.slice(0, maxSubjectLength).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
+    return { ...read, commit: commit.id, subject };
+  }
+  if (atomic === true) throw new InvalidInputError('body can have atomic only with units');
+  if (project.revision === 0) throw noSuchProjectError(snapshot, project.name);
+  if (undo === undefined) return { units: new Map(), files: new Map() };
+  const content = restored(snapshot, earlierRevision(snapshot, project, undo));
+  const earlier = { ...content, secrets: planGeneratedSecrets(snapshot, content, reading.limits) };
+  const pinned = filesThatLosePins(snapshot, earlier);
+  if (reading.limits === null && pinned.size === 0) return earlier;
+  // Check the old files again, because the limits, and so the sandbox, may have changed since.
+  const again = [...earlier.units].map(([name, unit]) => ({
+    ...unit,
+    name,
+    file: pinned.get(unit.hash) ?? earlier.files.get(unit.hash) ?? '',
+  }));
+  return { ...earlier, ...readUnits(snapshot, again, reading) };
+}
+
+function withPortOfSecret(unit: RequestedUnit, secrets: readonly PlannedSecret[]): RequestedUnit {
+  const port = secrets.find((each) => each.unit === unit.name && each.port !== undefined)?.port;
+  if (port === undefined || unit.file === undefined) return unit;
+  return { ...unit, file: withFixedPort(unit.file, port) };
+}
+
+/**
+ * Adds `Sticky=yes` to old files of units that have become sticky, so that an undo does not move a
+ * unit away from its data. Returns the new texts by the old hash.
+ */
+function filesThatLosePins(
+  snapshot: ClusterSnapshot,
+  { units, files }: WantedProjectContent,
+): Map<string, string> {
+  const texts = new Map<string, string>();
+  for (const [name, { hash }] of units) {
+    const file = snapshot.pins.has(name) ? tryParseUnitFile(files.get(hash)) : null;
+    if (file === null || lastOption(file, 'X-Fleet', 'Sticky') !== null) continue;
+    const options = [...file.options, { section: 'X-Fleet', name: 'Sticky', value: 'yes' }];
+    texts.set(hash, serializeUnitFile({ options }));
+  }
+  return texts;
+}
+
+/** Pairs each unit with its file. Units whose file is not in `files` are left out. */
+export function unitFilesOfRevision(
+  units: WantedProjectContent['units'],
+  files: WantedProjectContent['files'],
+): NewUnitFile[] {
+  return [...units].flatMap(([name, { hash }]) => {
+    const file = files.get(hash);
+    return file === undefined ? [] : { name, hash, file };
+  });
+}
+
+export function noSuchProjectError({ projects }: ClusterSnapshot, name: string): NotFoundError {
+  const known = [...projects.keys()].sort().slice(0, 10).join(', ');
+  return new NotFoundError(
+    `there is no project ${name}${known === '' ? '' : `; the projects are: ${known}`}`,
+  );
+}
+
+function readUnits(
+  snapshot: ClusterSnapshot,
+  requested: readonly RequestedUnit[],
+  { reader, limits }: Reading,
+): WantedProjectContent {
+  if (requested.length > maxProjectUnits) {
+    throw new InvalidInputError(
+      `a project has at most ${maxProjectUnits} units, and this one has ${requested.length}: split it`,
+    );
+  }
+  const given = limits === null ? requested : addSandboxOptions(snapshot, limits, requested);
+  const texts = new Map(given.map(({ name, file }) => [name, file]));
+  const units = new Map<string, WantedUnit>();
+  const files = new Map<string, string>();
+  const problems: UnitRefusal[] = [];
+  for (const unit of given) {
+    const { name, desiredState, isCounted } = unit;
+    if (units.has(name)) throw new InvalidInputError(`units has "${name}" twice`);
+    const text = unit.file ?? texts.get(templateOf(name) ?? '');
+    if (text === undefined) {
+      throw new InvalidInputError(`unit "${name}" has no file, and no template among the units`);
+    }
+    const parsed = reader.read(text);
+    if (parsed instanceof UnitFileSyntaxError) {
+      problems.push(...reader.check(name, text).problems);
+      continue;
+    }
+    const { hash } = parsed.content;
+    const current = snapshot.units.get(name);
+    const isChecked = current?.hash === hash && current.desiredState === desiredState;
+    if (!isChecked) problems.push(...problemsOf(unit, parsed.content.text, reader));
+    units.set(name, { hash, desiredState, ...(isCounted === true ? { isCounted } : {}) });
+    files.set(hash, parsed.content.text);
+  }
+  assertNoUnitRefusals(problems);
+  return { units, files };
+}
+
+function problemsOf(
+  { name, desiredState }: RequestedUnit,
+  text: string,
+  reader: CachingUnitFileParser,
+): readonly UnitRefusal[] {
+  const { problems: errors, systemdRefusals, isGlobal } = reader.check(name, text);
+  const problems = [
+    ...errors,
+    ...systemdRefusals.map((reason) => unitRefusal(name, 'unit-file', reason)),
+  ];
+  const isAllowed = desiredState === 'inactive' || (desiredState === 'loaded' && isGlobal);
+  if (isAllowed || !parseUnitName(name).isTemplate) return problems;
+  const reason =
+    'a template cannot be launched, and can be loaded only with Global=true in [X-Fleet]';
+  return [...problems, unitRefusal(name, 'template', reason)];
+}
+
+/** @param number - 0 selects the last completed revision before the current one */
+function earlierRevision(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  number: number,
+): ProjectRevision {
+  const stored = snapshot.projectRevisions.get(project.name);
+  const chosen = number === 0 ? project.done.findLast((each) => each < project.revision) : number;
+  const found = stored?.get(chosen ?? 0);
+  if (found !== undefined && found.units.size > 0) return found;
+  const missing =
+    number === 0 ? `completed revision before ${project.revision}` : `revision ${number}`;
+  const kept = [...(stored?.keys() ?? [])].sort((a, b) => a - b).join(', ');
+  throw new NotFoundError(
+    `project ${project.name} has no ${missing} to go back to; its stored revisions are: ${kept}`,
+  );
+}
+
+function restored(
+  snapshot: ClusterSnapshot,
+  { number, units, origin, subject }: ProjectRevision,
+): WantedProjectContent {
+  const files = new Map<string, string>();
+  for (const [name, { hash }] of units) {
+    const text = snapshot.files.get(hash);
+    if (text === undefined) {
+      const message = `the file of ${name} in revision ${number} is missing in the store: apply the directory as it was then`;
+      throw new HttpError(409, 'content-missing', message);
+    }
+    files.set(hash, text);
+  }
+  return {
+    units,
+    files,
+    restores: number,
+    ...(origin.commit === undefined ? {} : { commit: origin.commit }),
+    ...(subject === undefined ? {} : { subject }),
+  };
+}

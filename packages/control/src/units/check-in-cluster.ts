@@ -1,0 +1,157 @@
+import { unitFactsOf, mayRequestCredentials } from '@muster/core';
+import type { UnitRegistry, UnitWrite } from '@muster/core';
+import type { UnitWriteResultBody } from '@muster/protocol';
+import { assertOptionsSupported } from '../common/assert-supported.ts';
+import { HttpError } from '../common/errors.ts';
+import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
+import { checkEnvironmentReaders } from '../credentials/environment-files.ts';
+import { checkSourcesHaveBundles, unitFilesOfWrites } from '../files/check-texts.ts';
+import { assertNoConfinementViolations } from '../limits/violations.ts';
+import { prepareRouteHostClaim } from '../routes/claim-hosts.ts';
+import { routeWarnings } from '../routes/route-warnings.ts';
+import { hasRouteOrProxyUnit, routeCheckInputOfWrites } from '../routes/routing-change.ts';
+import { containerCheck } from './container-refusals.ts';
+import type { StoredUnit, UnitWriteDecision } from './decide-unit-write.ts';
+import { mayHaveOnceOption, onceOptionProblem, timerLaunchWarnings } from './once-files.ts';
+import { stickyRemovedWarnings } from './sticky-files.ts';
+import { unmatchedMachineOfWarnings } from './unmatched-peers.ts';
+
+type Writing = readonly Extract<UnitWriteDecision, { type: 'write' }>[];
+
+/** The warnings of each unit, by its name. */
+export type WarningsByUnit = ReadonlyMap<string, readonly string[]>;
+
+/**
+ * Validates writes against the rest of the cluster, which is read only if a file requires it.
+ * @returns warnings. A warning about a credential is given only for the first unit that names it.
+ * @throws {HttpError} 409 when a musterd would ignore an option, `Once=` would not work, or a route,
+ *   a proxy, a container or an environment file is refused
+ */
+export async function validateWritesInCluster(
+  registry: UnitRegistry,
+  decisions: readonly UnitWriteDecision[],
+  stored: ReadonlyMap<string, StoredUnit>,
+  { isDryRun } = { isDryRun: false },
+): Promise<WarningsByUnit> {
+  const writing = decisions.filter((decision) => decision.type === 'write');
+  const fresh = writing.filter(({ isNewContent }) => isNewContent).map(({ write }) => write);
+  await assertNewFilesWork(registry, fresh);
+  const readers = writing
+    .filter(({ isNewContent }) => isNewContent)
+    .map(({ write: { name, set }, isForced = false }) => ({ name, text: set.file, isForced }));
+  const secrets = await checkEnvironmentReaders(registry, readers, { isDryRun });
+  const refusals = [
+    ...(containerCheckOfWrites(writing)?.((await registry.cluster()).snapshot()) ?? []),
+    ...secrets.refusals,
+  ];
+  if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
+  const launched = writing
+    .filter(({ wasLoaded }) => wasLoaded === true)
+    .map(({ write }) => ({ name: write.name, text: write.set.file }));
+  const warnings = new Map(await fileWarnings(registry, writing, stored));
+  for (const [name, lines] of secrets.warnings)
+    warnings.set(name, [...(warnings.get(name) ?? []), ...lines]);
+  const ofRoutes = await checkRoutes(registry, writing, stored);
+  for (const [name, warning] of [...(await timerLaunchWarnings(registry, launched)), ...ofRoutes])
+    warnings.set(name, [...(warnings.get(name) ?? []), warning]);
+  return warnings;
+}
+
+/** Checks the routes of new or newly launched units. Returns each warning once, with its unit. */
+async function checkRoutes(
+  registry: UnitRegistry,
+  writing: Writing,
+  stored: ReadonlyMap<string, StoredUnit>,
+): Promise<(readonly [string, string])[]> {
+  const checked = writing.filter(({ isNewContent, write: { name, set } }) => {
+    const wasLaunched = stored.get(name)?.unit.desiredState === 'launched';
+    return isNewContent || (set.desiredState === 'launched' && !wasLaunched);
+  });
+  const change = routeCheckInputOfWrites(checked.map(({ write }) => write));
+  if (!hasRouteOrProxyUnit(change)) return [];
+  await prepareRouteHostClaim(registry, change);
+  const warnings = routeWarnings((await registry.cluster()).snapshot(), change);
+  const unsaid = new Set(warnings.values());
+  return [...warnings].filter(([, warning]) => unsaid.delete(warning));
+}
+
+/** Makes the checks of new unit files that no client can override. */
+export async function assertNewFilesWork(
+  registry: UnitRegistry,
+  fresh: UnitWrite[],
+): Promise<void> {
+  await assertNoConfinementViolations(registry, fresh);
+  await checkSourcesHaveBundles(registry, unitFilesOfWrites(fresh));
+  await assertOptionsSupported(registry, fresh);
+  const loose = fresh.find(({ name, set }) => !set?.project && unitFactsOf(name, set?.file).backup);
+  if (loose !== undefined)
+    throw new HttpError(
+      409,
+      'refused',
+      `Backup= of ${loose.name} needs a project: deploy its directory with musterctl apply`,
+    );
+  const files = new Map(unitFilesOfWrites(fresh).map(({ name, file }) => [name, file]));
+  if (![...files].some(([name, text]) => mayHaveOnceOption(name, text))) return;
+  const problem = onceOptionProblem((await registry.cluster()).snapshot(), files);
+  if (problem !== null) throw new HttpError(409, 'refused', problem);
+}
+
+export function containerCheckOfWrites(writing: Writing): ReturnType<typeof containerCheck> {
+  const written = writing
+    .filter(({ isNewContent, isForced }) => isNewContent && isForced !== true)
+    .map(({ write: { name, set } }) => {
+      const { file: text, desiredState } = set;
+      return { name, text, desiredState, project: set.project?.name ?? null };
+    });
+  return containerCheck(written);
+}
+
+/** Warns of unset credentials, a dropped `Sticky=yes`, and a `MachineOf=` that matches nothing. */
+async function fileWarnings(
+  registry: UnitRegistry,
+  writing: Writing,
+  stored: ReadonlyMap<string, StoredUnit>,
+): Promise<WarningsByUnit> {
+  const starting = writing.filter(({ isNewContent, write: { set } }) => {
+    const mayStart =
+      set.desiredState === 'launched' || (isNewContent && set.desiredState === 'loaded');
+    return mayStart && mayRequestCredentials(set.file);
+  });
+  const replacing = writing.filter(({ isNewContent, write: { name, set } }) => {
+    const before = isNewContent ? stored.get(name) : undefined;
+    if (before === undefined) return false;
+    return (
+      unitFactsOf(name, before.file).isSticky || unitFactsOf(name, set.file).machineOf.length > 0
+    );
+  });
+  if (starting.length + replacing.length === 0) return new Map();
+  const snapshot = (await registry.cluster()).snapshot();
+  const said = new Set<string>();
+  const warnings = new Map(
+    starting.map(({ write: { name, set } }) => {
+      const fresh = unitCredentialWarnings(snapshot, name, set.file).filter(
+        (each) => !said.has(each),
+      );
+      for (const warning of fresh) said.add(warning);
+      return [name, fresh];
+    }),
+  );
+  if (replacing.length === 0) return warnings;
+  const units = writing.map(({ write: { name, set } }) => ({ ...set, name }));
+  const files = new Map(units.map(({ hash, file }) => [hash, file]));
+  const peers = unmatchedMachineOfWarnings(snapshot, { units, files, destroyed: [] });
+  for (const { write } of replacing) {
+    const { name, set } = write;
+    const lost = stickyRemovedWarnings(snapshot, name, unitFactsOf(name, set.file));
+    warnings.set(name, [...(warnings.get(name) ?? []), ...lost, ...(peers.get(name) ?? [])]);
+  }
+  return warnings;
+}
+
+export function withWarnings(
+  result: UnitWriteResultBody,
+  warnings: WarningsByUnit,
+): UnitWriteResultBody {
+  const more = warnings.get(result.name);
+  return more === undefined ? result : { ...result, warnings: [...result.warnings, ...more] };
+}

@@ -1,0 +1,79 @@
+import { unitFactsOf } from '@muster/core';
+import type { Origin, UnitRegistry, UnitWrite } from '@muster/core';
+import type { DestroyResultBody } from '@muster/protocol';
+import { retryOnConflict } from '../common/retry.ts';
+import { renderOwningProject } from '../render/render.ts';
+import { restoreHoldField } from './held-requests.ts';
+
+/**
+ * Destroys units. A unit that does not exist is no error. @returns a result for each name, in order
+ */
+export async function destroyUnits(
+  registry: UnitRegistry,
+  names: readonly string[],
+  origin: Origin,
+): Promise<readonly DestroyResultBody[]> {
+  const results = new Map<string, DestroyResultBody>();
+  let remaining = names;
+  await retryOnConflict(async () => {
+    if (remaining.length === 0) return true;
+    const stored = await registry.units(remaining);
+    for (const name of remaining)
+      results.set(name, { name, result: stored.has(name) ? 'conflict' : 'absent', revision: 0 });
+    const found = remaining.flatMap((name) => stored.get(name) ?? []);
+    const writes = found.map(({ unit }): UnitWrite => {
+      return { name: unit.name, expect: unit.modRevision, set: null, destroyedBy: origin };
+    });
+    const written = await registry.write(writes);
+    found.forEach(({ unit, file }, i) => {
+      if (written[i]?.type !== 'written') return;
+      results.set(unit.name, {
+        name: unit.name,
+        result: 'destroyed',
+        revision: written[i].revision,
+        ...renderOwningProject(unit),
+        ...(unitFactsOf(unit.name, file).isSticky ? { isSticky: true } : {}),
+      });
+    });
+    remaining = remaining.filter((name) => results.get(name)?.result === 'conflict');
+    return remaining.length === 0 ? true : null;
+  });
+  if ((await restoreHoldField(registry)).isHeld) await releaseDestroyed(registry, results, origin);
+  await releaseUnknown(registry, results, origin);
+  return names.flatMap((name) => results.get(name) ?? []);
+}
+
+/** Releases units destroyed during the hold, which machines would keep as unknown to the backup. */
+async function releaseDestroyed(
+  registry: UnitRegistry,
+  results: ReadonlyMap<string, DestroyResultBody>,
+  origin: Origin,
+): Promise<void> {
+  const { states, assignments } = (await registry.cluster()).snapshot();
+  const destroyed = [...results.values()].filter(({ result }) => result === 'destroyed');
+  const releases = destroyed.flatMap(({ name: unit }) => {
+    const machines = [states, assignments].flatMap((all) => [...(all.get(unit)?.keys() ?? [])]);
+    return [...new Set(machines)].map((machine) => ({ unit, machine, origin }));
+  });
+  await registry.restores.releaseKept(releases);
+}
+
+/**
+ * Ends the kept copies of units that had no record. For units with a record the leader does this,
+ * after it has withdrawn their assignments.
+ */
+async function releaseUnknown(
+  registry: UnitRegistry,
+  results: Map<string, DestroyResultBody>,
+  origin: Origin,
+): Promise<void> {
+  const gone = [...results.values()].filter(({ result }) => result === 'absent');
+  const kept = await registry.restores.kept(gone.map(({ name }) => name));
+  if (kept.size === 0) return;
+  const copies = [...kept.values()].flat();
+  await registry.restores.releaseKept(
+    copies.map(({ unit, machine }) => ({ unit, machine, origin })),
+  );
+  for (const each of gone)
+    if (kept.has(each.name)) results.set(each.name, { ...each, result: 'destroyed' });
+}
