@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers } from '@muster/control/common/peers';
 import type { ApiMetricsObserver } from '@muster/control/common/request-observer';
@@ -23,7 +23,8 @@ import { FleetApi } from './fleet/fleet-api.ts';
 import { fleetPermission, fleetRoutePattern, resolveFleetPath } from './fleet/paths.ts';
 import { AuditLog } from './http/audit.ts';
 import { callerOf } from './http/caller.ts';
-import { httpStatusOfError, sendError } from './http/exchange.ts';
+import { httpStatusOfError } from './http/errors.ts';
+import { sendError } from './http/exchange.ts';
 import { isMutatingRequest, whyForbidden } from './http/permission.ts';
 import type { EndpointAccessRule } from './http/permission.ts';
 import { BodyMemoryLimit } from './http/request-body.ts';
@@ -134,7 +135,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
         throw why == null ? error : machineRefusedError(res, why);
       });
       const forbidden = whyForbidden(caller, { method, permission }, access?.role ?? null);
-      if (forbidden !== null) throw new HttpError(403, 'forbidden', forbidden);
+      if (forbidden !== null) throw new RequestError('forbidden', forbidden);
       const isLocal = localPaths.has(path) || permission.isForRecovery === true;
       const refusal = isLocal ? null : (options.refusal?.() ?? null);
       if (refusal !== null) throw machineRefusedError(res, refusal);
@@ -148,7 +149,7 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
       } else await fleet.answer(target, { ...exchange, caller });
     } catch (error) {
       const { status } = httpStatusOfError(error);
-      const shouldLog = !(error instanceof HttpError && error.code === 'machine-refused');
+      const shouldLog = !(error instanceof RequestError && error.code === 'machine-refused');
       if (status >= 500 && shouldLog && !res.destroyed && !closing.signal.aborted) {
         log.warn({ method, path, status, err: error }, 'request failed');
       }
@@ -219,7 +220,7 @@ function withReason(error: unknown, { outageReason, servers }: ApiServerOptions)
 }
 
 /** The header tells a client that nothing was done, so that it may ask another server. */
-function machineRefusedError(res: ServerResponse, reason: string): HttpError {
+function machineRefusedError(res: ServerResponse, reason: string): RequestError {
   res.setHeader('Muster-Machine-Refused', 'true');
-  return new HttpError(503, 'machine-refused', reason);
+  return new RequestError('machine-refused', reason);
 }

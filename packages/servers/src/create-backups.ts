@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { ReconcileLoop } from '@muster/core';
 import type { Log, UnitRegistry } from '@muster/core';
 import type { BundleProvider, ServedBundles } from '@muster/core/files';
@@ -126,7 +126,7 @@ function backupParts(
 function refuseOnWorker({ store }: EtcdAdmin): never {
   const servers = store.endpoints.map((endpoint) => new URL(endpoint).hostname).join(', ');
   const message = `this machine is a worker, and only servers have backups: run it on ${servers}, or use "musterctl login"`;
-  throw new HttpError(403, 'forbidden', message);
+  throw new RequestError('forbidden', message);
 }
 
 /**

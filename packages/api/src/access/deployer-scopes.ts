@@ -8,7 +8,7 @@ import {
 } from '@muster/control/access/deployer-rights';
 import { budgetBytesPerWrite, DeployerWriteBudgets } from '@muster/control/access/hourly-budgets';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { isProjectOwnedName, projectNamePrefix } from '@muster/core/confinement';
@@ -70,7 +70,7 @@ export class DeployerGate {
     this.#budgets = new DeployerWriteBudgets(clock);
   }
 
-  /** Returns the exchange with the project's budget. @throws {HttpError} 403 or 429 */
+  /** Returns the exchange with the project's budget. @throws {RequestError} 403 or 429 */
   async admit(exchange: HttpExchange, permission: EndpointAccessRule): Promise<HttpExchange> {
     if (permission.deployers === undefined) return exchange;
     const { req, caller, params, query } = exchange;
@@ -160,5 +160,5 @@ function checkBundle({ snapshot, project, params: { digest = '' } }: Asked): voi
 }
 
 function forbid(message: string): never {
-  throw new HttpError(403, 'forbidden', message);
+  throw new RequestError('forbidden', message);
 }

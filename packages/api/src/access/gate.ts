@@ -2,11 +2,12 @@ import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { serverApiUrls } from '@muster/control/common/cluster-access';
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { StoreUnavailableError } from '@muster/core';
 import type { Clock, Identity, IdentityView, Unsubscribe } from '@muster/core';
 import { projectName } from '@muster/protocol/schemas/project-schemas';
 import type { Caller, ClientCertificate } from '../http/caller.ts';
+import { ErrorWithHeaders } from '../http/errors.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { isMutatingRequest } from '../http/permission.ts';
 import type { EndpointAccessRule } from '../http/permission.ts';
@@ -38,7 +39,7 @@ export class AccessGate {
     access?.registry.follow().catch(() => undefined);
   }
 
-  /** Returns the caller with the rights that it has for this request. @throws {HttpError} 403 */
+  /** Returns the caller with the rights that it has for this request. @throws {RequestError} 403 */
   async identify(
     { req, res, caller }: HttpExchange,
     permission: EndpointAccessRule,
@@ -57,7 +58,7 @@ export class AccessGate {
       const holder = problem === null ? await recordOf(certificate, view, access) : null;
       if (holder === null) {
         const message = `the certificate of ${caller.name} ${problem ?? 'is not known to the cluster'}; ask an admin for a new token`;
-        throw new HttpError(403, 'forbidden', message, { headers: { Connection: 'close' } });
+        throw new ErrorWithHeaders('forbidden', message, { Connection: 'close' });
       }
       const { project } = holder;
       if (caller.role === 'deployer' && project !== undefined) known = { ...caller, project };
@@ -119,7 +120,7 @@ function asDeployer(caller: Caller, project: string): Caller {
   if (caller.role === 'admin' || caller.project === project)
     return { ...caller, role: 'deployer', project };
   const message = `only an admin can act as a deployer of ${project}, and ${caller.name} is none here`;
-  throw new HttpError(403, 'forbidden', message);
+  throw new RequestError('forbidden', message);
 }
 
 /** Returns a certificate's record. One issued after a restored backup has none, and is refused. */

@@ -7,7 +7,7 @@ import { revokeEtcdAccess, updateIdentityRecord } from '@muster/control/access/r
 import { hasAccessRules, hasIsolatedProject } from '@muster/control/common/assert-supported';
 import { serverApiUrls } from '@muster/control/common/cluster-access';
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { ConflictError, isMachineRole, knowsFeature } from '@muster/core';
 import type { Clock, ClusterSnapshot, Identity, JoinToken, UnitRegistry } from '@muster/core';
 import { RestoreHeldError } from '@muster/core/recovery';
@@ -104,7 +104,7 @@ export async function handleCertificateRenewal(
     const isKnown = before?.generation === certificate.generation && before.role === role;
     if (!isKnown || before.revoked !== undefined) {
       const message = `the cluster does not list this certificate of ${name} as valid; ask an admin for a new token`;
-      throw new HttpError(403, 'forbidden', message);
+      throw new RequestError('forbidden', message);
     }
     // Write at most once a day, or a reader or worker could fill etcd with repeated renewals.
     if (origin.at + certificateLifeMs - before.expiresAt < 24 * 3600_000) return before;
@@ -124,7 +124,7 @@ async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry)
     if (!(error instanceof RestoreHeldError)) throw error;
     const message =
       'this musterd is too old to be a server during the hold after a restore: upgrade it, or join after "musterctl accept"';
-    throw new HttpError(409, 'older-version', message);
+    throw new RequestError('older-version', message);
   });
 }
 
@@ -138,7 +138,7 @@ function assertKeepsProtection(
   const musterd = { recordVersion: typeof sent === 'number' ? sent : 0 };
   const refuse = (feature: string): never => {
     const message = `this machine's muster is too old, and would ignore the cluster's ${feature}: install the version of the servers, and join again`;
-    throw new HttpError(409, 'older-version', message);
+    throw new RequestError('older-version', message);
   };
   if (!knowsFeature(musterd, 'routeSettings') && hasAccessRules(snapshot))
     refuse('RouteAuth= and RouteAllow=');
@@ -173,7 +173,7 @@ export async function findToken(
   limits.countWrongToken(from);
   const message =
     'this token is wrong, has expired or was revoked; "musterctl token create" makes a new one';
-  throw new HttpError(403, 'forbidden', message);
+  throw new RequestError('forbidden', message);
 }
 
 async function credentialsOf(
@@ -204,12 +204,12 @@ export class JoinRateLimiter {
     this.#clock = clock;
   }
 
-  /** @throws {HttpError} 429 or 503 */
+  /** @throws {RequestError} 429 or 503 */
   async run<T>(address: string, join: () => Promise<T>): Promise<T> {
     this.assertNotBlocked(address);
     if (this.#running >= maxAtOnce) {
       const message = `${maxAtOnce} others are joining through this server; try again`;
-      throw new HttpError(503, 'busy', message, { headers: { 'Retry-After': '1' } });
+      throw new RequestError('busy', message, { retryAfterSeconds: 1 });
     }
     this.#running += 1;
     try {
@@ -219,11 +219,11 @@ export class JoinRateLimiter {
     }
   }
 
-  /** @throws {HttpError} 429 */
+  /** @throws {RequestError} 429 */
   assertNotBlocked(address: string): void {
     if (this.#recent(address).length < maxWrongTokens) return;
     const message = `${address} has sent ${maxWrongTokens} wrong tokens; try again in a minute`;
-    throw new HttpError(429, 'too-many-attempts', message, { headers: { 'Retry-After': '60' } });
+    throw new RequestError('too-many-attempts', message, { retryAfterSeconds: 60 });
   }
 
   countWrongToken(address: string): void {

@@ -4,7 +4,7 @@ import { serverApiUrls, serversOnlyMessage } from '@muster/control/common/cluste
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
 import { perServer } from '@muster/control/common/context';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { ConflictError, NotFoundError } from '@muster/core';
 import type { Identity } from '@muster/core';
 import type { IdentityBody, NewTokenBody, TokenInfoBody } from '@muster/protocol';
@@ -136,10 +136,10 @@ export const accessOperations: OperationsByPath = {
 
 function accessOfServer(access?: ClusterAuthServices): ClusterAuthServices {
   if (access?.role === 'server') return access;
-  if (access !== undefined) throw new HttpError(403, 'forbidden', serversOnlyMessage);
+  if (access !== undefined) throw new RequestError('forbidden', serversOnlyMessage);
   const message =
     'this cluster was not made by "musterctl init", so it issues no tokens and no certificates';
-  throw new HttpError(409, 'no-authority', message);
+  throw new RequestError('no-authority', message);
 }
 
 async function postToken(

@@ -1,6 +1,6 @@
 import { perServer } from '@muster/control/common/context';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { backupArchiveBody, backupQuery } from '@muster/protocol/schemas/backup-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -35,7 +35,7 @@ async function sendBackup(exchange: HttpExchange, context: ApiContext): Promise<
   if (source === undefined) {
     const message =
       'muster does not run the etcd of this cluster: save it with "etcdctl snapshot save"';
-    throw new HttpError(409, 'own-etcd', message);
+    throw new RequestError('own-etcd', message);
   }
   res.setHeader('Cache-Control', 'no-store');
   try {

@@ -1,4 +1,4 @@
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { syncBackupSecrets } from '@muster/control/credentials/backup-secrets';
 import { setLimits } from '@muster/control/limits/write-limits';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
@@ -31,7 +31,7 @@ const limit = (project: string) =>
 beforeEach(async () => {
   api = await ApiFixture.open({
     claimBackupStorage: async ({ variables }) => {
-      if (variables['RESTIC_PASSWORD'] !== 'sesame') throw new HttpError(409, 'refused', 'wrong');
+      if (variables['RESTIC_PASSWORD'] !== 'sesame') throw new RequestError('refused', 'wrong');
       return { projectsKey: 'key', isNew: false };
     },
   });

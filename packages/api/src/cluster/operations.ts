@@ -1,7 +1,7 @@
 import { writeSchedulerPolicy } from '@muster/control/cluster/write-policy';
 import { beginRebalance, stopRebalance } from '@muster/control/cluster/write-rebalance';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { renderCluster, renderRebalance } from '@muster/control/render/render';
 import { renderRollingUpdates } from '@muster/control/render/rolling-updates';
 import { manualPage, StoreUnavailableError } from '@muster/core';
@@ -42,7 +42,7 @@ export const clusterOperations: OperationsByPath = {
         const patch = await readValidJson(exchange, schedulerPolicyPatch);
         if (patch.etcd === 'large' && context.servers?.isManaged !== true) {
           const message = `"musterctl init" has not set up the etcd of this cluster, so tune it yourself: ${manualPage('docs/reference/performance.md')}`;
-          throw new HttpError(409, 'own-etcd', message);
+          throw new RequestError('own-etcd', message);
         }
         return writeSchedulerPolicy(writeContextOf(exchange, context), patch);
       },

@@ -1,5 +1,5 @@
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import { isLoadedByProxies, mayFetchCredential } from '@muster/control/credentials/credential-uses';
 import { normalizeProxyCredential } from '@muster/control/credentials/proxy-values';
@@ -130,7 +130,7 @@ async function getValue(exchange: HttpExchange, registry: UnitRegistry): Promise
     const reason = isProxyCredential(name)
       ? `machine ${caller.name} has no unit with Proxy=, which alone gets ${name}`
       : `no unit of machine ${caller.name} names ${name}`;
-    throw new HttpError(403, 'forbidden', reason);
+    throw new RequestError('forbidden', reason);
   };
   const view = await registry.cluster();
   assertNamed(view.snapshot());

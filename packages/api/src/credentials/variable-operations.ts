@@ -1,5 +1,5 @@
 import { serversOnlyMessage } from '@muster/control/common/cluster-access';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { changeVariables, listVariables } from '@muster/control/credentials/project-variables';
 import { InvalidInputError, maxCredentialBytes, variableProblem } from '@muster/core';
 import type { VariablesPatch } from '@muster/protocol';
@@ -18,7 +18,7 @@ export const variableOperations: OperationsByPath = {
       responses: { 200: schemas.variablesResponse },
       errors: ['conflict', 'not-found'],
       handle: async (exchange, { units, access }) => {
-        if (access?.role === 'worker') throw new HttpError(403, 'forbidden', serversOnlyMessage);
+        if (access?.role === 'worker') throw new RequestError('forbidden', serversOnlyMessage);
         return listVariables(units, projectInPath(exchange));
       },
     },

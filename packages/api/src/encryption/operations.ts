@@ -1,6 +1,6 @@
 import { assertFeatureSupported } from '@muster/control/common/assert-supported';
 import type { WriteContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { retryWithSnapshot, viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import { renderAbsentWithHostnames } from '@muster/control/render/absent-machines';
 import {
@@ -34,7 +34,7 @@ export const encryptionOperations: OperationsByPath = {
         const { isOn } = await readValidJson(exchange, encryptionPatch);
         if (context.access === undefined) {
           const message = 'this cluster was not made by "musterctl init", so it has no encryption';
-          throw new HttpError(409, 'no-authority', message);
+          throw new RequestError('no-authority', message);
         }
         const holders = await context.access.registry.holders();
         return writeEncryption(writeContextOf(exchange, context), isOn, holders);

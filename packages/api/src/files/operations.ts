@@ -2,7 +2,7 @@ import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/c
 import { budgetBytesPerBundleEntry } from '@muster/control/access/hourly-budgets';
 import { perServer } from '@muster/control/common/context';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { tryMachinesInOrder } from '@muster/control/files/ask-machines';
 import type { BundleOperation } from '@muster/control/files/ask-machines';
 import { machinesWithBundle, rankReplicasForUpload } from '@muster/control/files/holders';
@@ -263,7 +263,7 @@ function notHere({ self, digest }: BundleRequest): never {
 
 function ownStore({ bundles, self }: BundleRequest): ServedBundles {
   if (bundles !== undefined) return bundles;
-  throw new HttpError(503, 'no-keeper', `machine ${self.machineId} keeps no files`);
+  throw new RequestError('no-keeper', `machine ${self.machineId} keeps no files`);
 }
 
 function readManifest({ exchange, digest }: BundleRequest, packed: Uint8Array): Promise<Manifest> {
@@ -275,7 +275,7 @@ function readManifest({ exchange, digest }: BundleRequest, packed: Uint8Array): 
 function assertFits(length: number): void {
   if (length <= maxGzippedManifestBytes) return;
   const message = `the manifest has more than ${maxGzippedManifestBytes} bytes`;
-  throw new HttpError(413, 'too-large', message);
+  throw new RequestError('too-large', message);
 }
 
 const maxStreams = 4;
@@ -295,7 +295,7 @@ class FileStreams {
     return role === 'deployer' ? this.#toDeployers.run(request) : request();
   }
 
-  /** Runs a stream until it ends. @throws {HttpError} `busy` when a limit is reached */
+  /** Runs a stream until it ends. @throws {RequestError} `busy` when a limit is reached */
   run({ role, name }: Caller, stream: () => Promise<void>): Promise<void> {
     if (role !== 'worker') return this.#toOthers.run(stream);
     const create = () => new StreamLimit(maxStreams - 1, 'streams of files to this worker', 'busy');

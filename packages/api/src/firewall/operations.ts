@@ -1,6 +1,6 @@
 import { assertFeatureSupported } from '@muster/control/common/assert-supported';
 import type { WriteContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { retryWithSnapshot } from '@muster/control/common/retry';
 import { renderFirewall } from '@muster/control/firewall/render-firewall';
 import { clusterSettings, InvalidInputError } from '@muster/core';
@@ -28,7 +28,7 @@ export const firewallOperations: OperationsByPath = {
         const patch = await readValidJson(exchange, firewallPatch);
         if (context.access === undefined) {
           const message = 'this cluster was not made by "musterctl init", so it has no firewall';
-          throw new HttpError(409, 'no-authority', message);
+          throw new RequestError('no-authority', message);
         }
         return writeFirewall(writeContextOf(exchange, context), patch);
       },

@@ -1,4 +1,4 @@
-import { HttpError } from '@muster/control/common/errors';
+import { FleetError } from '../http/errors.ts';
 import { decideFleetMetadataPatch } from './decide-metadata.ts';
 import { parseFleetMetadataOps } from './read-body.ts';
 
@@ -11,7 +11,7 @@ function patchesIn(ops: unknown): unknown {
     const patches = decideFleetMetadataPatch(parseFleetMetadataOps(ops));
     return [...patches].map(([machine, patch]) => [machine, [...patch]]);
   } catch (error) {
-    if (!(error instanceof HttpError) || error.status !== 400) throw error;
+    if (!(error instanceof FleetError) || error.status !== 400) throw error;
     return error.message.replace('unable to decode body', 'unreadable');
   }
 }

@@ -1,6 +1,6 @@
 import { isMetadataKey, isMetadataValue } from '@muster/protocol/schemas/metadata';
+import { FleetError } from '../http/errors.ts';
 import { isMachineId } from '../v1/read-request.ts';
-import { fleetError } from './errors.ts';
 import type { FleetMetadataPatchOp } from './read-body.ts';
 
 /** The new values by machine and key. Null removes the key. */
@@ -14,15 +14,15 @@ export function decideFleetMetadataPatch(ops: readonly FleetMetadataPatchOp[]): 
   const patches = new Map<string, Map<string, string | null>>();
   for (const { op, path, value } of ops) {
     if (op !== 'add' && op !== 'replace' && op !== 'remove') {
-      throw fleetError(400, 'invalid op: expect add, remove, or replace');
+      throw new FleetError(400, 'invalid op: expect add, remove, or replace');
     }
     const target = targetOf(path);
-    if (target === null) throw fleetError(400, 'machine metadata path invalid');
+    if (target === null) throw new FleetError(400, 'machine metadata path invalid');
     if (op !== 'remove' && value === '') {
-      throw fleetError(400, 'invalid value: add and replace require a value');
+      throw new FleetError(400, 'invalid value: add and replace require a value');
     }
     if (op !== 'remove' && !isMetadataValue(value)) {
-      throw fleetError(400, 'invalid value: it must be 1 to 1024 printable characters');
+      throw new FleetError(400, 'invalid value: it must be 1 to 1024 printable characters');
     }
     const patch = patches.get(target.machine) ?? new Map<string, string | null>();
     patches.set(target.machine, patch.set(target.key, op === 'remove' ? null : value));

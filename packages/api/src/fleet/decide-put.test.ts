@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import fc from 'fast-check';
-import { HttpError } from '@muster/control/common/errors';
 import type { StoredUnit } from '@muster/control/units/decide-unit-write';
 import { hashUnitFile, parseUnitFile } from '@muster/core';
 import type { DesiredState, UnitOption } from '@muster/core';
+import { FleetError } from '../http/errors.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { parseFleetPutBody } from './read-body.ts';
 
@@ -33,7 +33,7 @@ function outcomeOf(name: string, body: unknown, current: StoredUnit | null): str
   try {
     decision = decideFleetPut(validateFleetPut(name, parseFleetPutBody(body)), { current, origin });
   } catch (error) {
-    if (error instanceof HttpError) return `${error.status} ${error.message}`;
+    if (error instanceof FleetError) return `${error.status} ${error.message}`;
     throw error;
   }
   const { write, status } = decision;

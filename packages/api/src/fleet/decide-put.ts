@@ -16,8 +16,9 @@ import {
   serializeUnitFile,
 } from '@muster/core';
 import type { UnitFile, UnitWrite } from '@muster/core';
+import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import { quoted } from '@muster/protocol/schemas/quoted';
-import { fleetError } from './errors.ts';
+import { FleetError } from '../http/errors.ts';
 import type { FleetPutBody } from './read-body.ts';
 
 /** A PUT request with a valid unit name, checked as far as possible without etcd. */
@@ -42,10 +43,10 @@ interface PutDecision {
 export function validateFleetPut(name: string, body: FleetPutBody): FleetPutRequest {
   if (body.name !== '' && body.name !== name) {
     const message = `name in URL ${quoted(name)} differs from unit name in request body ${quoted(body.name)}`;
-    throw fleetError(400, message);
+    throw new FleetError(400, message);
   }
   const problem = checkUnitName(name) ?? reservedNameProblem(name);
-  if (problem !== null) throw fleetError(400, problem);
+  if (problem !== null) throw new FleetError(400, problem);
   const { desiredState } = body;
   if (body.options.length === 0) return { name, content: null, contentProblem: null, desiredState };
   const file: UnitFile = { options: body.options };
@@ -69,11 +70,11 @@ export function decideFleetPut(
   const isNewContent = content !== null && content.hash !== current?.unit.hash;
   const isContentWritten = current === null || isNewContent;
   if (current === null && content === null) {
-    throw fleetError(409, 'unit does not exist and options field empty');
+    throw new FleetError(409, 'unit does not exist and options field empty');
   }
-  if (isContentWritten && contentProblem !== null) throw fleetError(400, contentProblem);
+  if (isContentWritten && contentProblem !== null) throw new FleetError(400, contentProblem);
   if (!isContentWritten && put.desiredState === '') {
-    throw fleetError(409, 'must provide DesiredState to update existing unit');
+    throw new FleetError(409, 'must provide DesiredState to update existing unit');
   }
   const request = requestOf(put);
   // Clients resend the file with each request, so only a different file overrides a failed change.
@@ -83,10 +84,10 @@ export function decideFleetPut(
   const writeContext = { ...context, template: null, placements, changes, requestId: '' };
   const decision = decideUnitWrite({ ...request, replace }, writeContext);
   if (decision.type === 'refused') {
-    const { status, code, reason } = decision.problem;
+    const { code, reason } = decision.problem;
     // Uses the text of fleet, without muster's hint to an option that fleet does not have.
     const message = code === 'template' ? `cannot activate template "${request.name}"` : reason;
-    throw fleetError(status, message);
+    throw new FleetError(errorCodes[code][0], message);
   }
   const status = isContentWritten ? 201 : 204;
   return { status, write: decision.type === 'write' ? decision.write : null };
@@ -98,7 +99,7 @@ function requestOf(put: FleetPutRequest): Omit<CheckedUnitRequest, 'replace'> {
   const desiredState = desiredStates.find((state) => state === wanted);
   if (desiredState === undefined) {
     const message = `invalid desiredState ${quoted(wanted)}: must be ${desiredStates.join(', ')}`;
-    throw fleetError(400, message);
+    throw new FleetError(400, message);
   }
   return {
     name,

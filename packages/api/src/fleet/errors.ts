@@ -1,20 +1,10 @@
-import { HttpError } from '@muster/control/common/errors';
 import {
   MusterError,
   StoreFullError,
   StoreUnavailableError,
   StoreUntrustedError,
 } from '@muster/core';
-import { httpStatusOfError } from '../http/exchange.ts';
-
-/** Makes an error response with fleet's text. @param message - '' where fleet sends none */
-export function fleetError(
-  status: number,
-  message: string,
-  headers: Record<string, string> = {},
-): HttpError {
-  return new HttpError(status, 'fleet', message, { headers });
-}
+import { FleetError, httpStatusOfError } from '../http/errors.ts';
 
 /** Renders an error in the format of fleet's API. */
 export function fleetErrorBody(error: unknown): { error: { code: number; message: string } } {
@@ -32,6 +22,6 @@ function messageOf(error: unknown): string {
 }
 
 /** The answer to a request whose body is no JSON, or has a field of the wrong type. */
-export function undecodableBodyError(why: string): HttpError {
-  return fleetError(400, `unable to decode body: ${why}`);
+export function undecodableBodyError(why: string): FleetError {
+  return new FleetError(400, `unable to decode body: ${why}`);
 }

@@ -17,13 +17,14 @@ import { checkUnitName, InvalidInputError, templateOrName } from '@muster/core';
 import type { Clock, ClusterSnapshot, Revision, StoredUnitDetail } from '@muster/core';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { requestOrigin } from '../http/caller.ts';
+import { FleetError } from '../http/errors.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { parseJson, readBody } from '../http/request-body.ts';
 import { decideFleetMetadataPatch } from './decide-metadata.ts';
 import { decideFleetPut, validateFleetPut } from './decide-put.ts';
 import { fleetDiscoveryDocument } from './discovery.ts';
-import { fleetError, undecodableBodyError } from './errors.ts';
+import { undecodableBodyError } from './errors.ts';
 import { FleetPagingCache } from './listing-cache.ts';
 import type { FleetListing } from './listing-cache.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
@@ -89,7 +90,7 @@ export class FleetApi {
 
   /**
    * Answers a request.
-   * @throws {HttpError} when the request is refused
+   * @throws {FleetError} when the request is refused
    * @throws {StoreUnavailableError} on every path, when etcd does not answer
    * @throws {StoreUntrustedError} on every path, when etcd was wiped or replaced
    */
@@ -99,11 +100,11 @@ export class FleetApi {
     await units.machine(self.machineId);
     switch (target.type) {
       case 'prefix':
-        throw fleetError(405, '');
+        throw new FleetError(405, '');
       case 'nothing':
-        throw fleetError(404, '');
+        throw new FleetError(404, '');
       case 'malformed':
-        throw fleetError(400, target.why);
+        throw new FleetError(400, target.why);
       case 'moved':
         return sendMoved(target.to, exchange);
       case 'discovery':
@@ -289,30 +290,30 @@ function onlyGet(
   status = 405,
   message = 'only GET supported against this resource',
 ): void {
-  if (req.method !== 'GET') throw fleetError(status, message, { Allow: 'GET' });
+  if (req.method !== 'GET') throw new FleetError(status, message, { Allow: 'GET' });
 }
 
 function notAllowed(methods: readonly string[]): Error {
   const names = `${methods.slice(0, -1).join(', ')} and ${methods.at(-1)}`;
   const Allow = methods.join(', ');
-  return fleetError(405, `only ${names} supported against this resource`, { Allow });
+  return new FleetError(405, `only ${names} supported against this resource`, { Allow });
 }
 
 function noSuchUnit(): Error {
-  return fleetError(404, 'unit does not exist');
+  return new FleetError(404, 'unit does not exist');
 }
 
 function busy(name: string): Error {
-  return fleetError(409, `unit ${quoted(name)} is being changed by others, try again`);
+  return new FleetError(409, `unit ${quoted(name)} is being changed by others, try again`);
 }
 
 /** Accepts only a single `Content-Type`, which must be JSON. Its parameters are ignored. */
 function checkContentType(req: IncomingMessage): void {
   const types = req.headersDistinct['content-type'] ?? [];
   const [type = ''] = types;
-  if (types.length !== 1) throw fleetError(415, `expected 1 Content-Type, got ${types.length}`);
+  if (types.length !== 1) throw new FleetError(415, `expected 1 Content-Type, got ${types.length}`);
   if (!/^\s*application\/json\s*(?:;|$)/i.test(type)) {
-    throw fleetError(415, 'only acceptable Content-Type is application/json');
+    throw new FleetError(415, 'only acceptable Content-Type is application/json');
   }
 }
 

@@ -1,5 +1,5 @@
 import type { Revision } from '@muster/core';
-import { fleetError } from './errors.ts';
+import { FleetError } from '../http/errors.ts';
 
 /** Identifies a row of a listing. `machine` is '' except in a listing of states. */
 export interface FleetRowKey {
@@ -52,18 +52,18 @@ export function encodePageToken({ limit, page, continued }: PageToken): string {
  */
 export function decodePageToken(values: readonly string[], limit: number): PageToken {
   const [value = ''] = values;
-  if (values.length > 1) throw fleetError(400, 'too many values for page token');
+  if (values.length > 1) throw new FleetError(400, 'too many values for page token');
   const wrong = badBase64At(value);
-  if (wrong !== null) throw fleetError(400, `illegal base64 data at input byte ${wrong}`);
+  if (wrong !== null) throw new FleetError(400, `illegal base64 data at input byte ${wrong}`);
   const bytes = Buffer.from(value, 'base64url');
   if (bytes.length < headBytes)
-    throw fleetError(400, bytes.length === 0 ? 'EOF' : 'unexpected EOF');
+    throw new FleetError(400, bytes.length === 0 ? 'EOF' : 'unexpected EOF');
   const page = bytes.readUInt16LE(2);
-  if (bytes.readUInt16LE(0) !== limit) throw fleetError(400, `token limit must be ${limit}`);
-  if (page === 0) throw fleetError(400, 'token page must be greater than zero');
+  if (bytes.readUInt16LE(0) !== limit) throw new FleetError(400, `token limit must be ${limit}`);
+  if (page === 0) throw new FleetError(400, 'token page must be greater than zero');
   const continued = decodeContinued(bytes);
   if (continued !== null && !Number.isSafeInteger(continued.revision)) {
-    throw fleetError(400, 'token of another server');
+    throw new FleetError(400, 'token of another server');
   }
   return { limit, page, continued };
 }

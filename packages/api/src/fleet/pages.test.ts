@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import { HttpError } from '@muster/control/common/errors';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
+import { FleetError } from '../http/errors.ts';
 import { FleetPagingCache } from './listing-cache.ts';
 import { decodePageToken, encodePageToken } from './page-token.ts';
 import type { PageToken } from './page-token.ts';
@@ -76,7 +76,7 @@ describe('tokens', () => {
         try {
           selectPage(rowsOf(['a', 'b', 'c']), decodePageToken([value], limit), limit);
         } catch (error) {
-          if (!(error instanceof HttpError) || error.status !== 400) throw error;
+          if (!(error instanceof FleetError) || error.status !== 400) throw error;
         }
       }),
       { numRuns: 1000 },

@@ -1,11 +1,12 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ProjectByteBudget } from '@muster/control/common/context';
-import { HttpError, UnitsRefusedError } from '@muster/control/common/errors';
+import { UnitsRefusedError } from '@muster/control/common/errors';
 import { HistoryCompactedError, MusterError } from '@muster/core';
 import { pickDefined } from '@muster/protocol';
 import type { ErrorBody } from '@muster/protocol';
 import type { Caller } from './caller.ts';
+import { headersOfError, httpStatusOfError } from './errors.ts';
 import type { BodyMemoryLimit } from './request-body.ts';
 
 /** An HTTP request with its response, as route handlers get it. */
@@ -94,9 +95,7 @@ export function sendError(
   bodyOf: (error: unknown) => unknown = errorBody,
 ): void {
   if (res.headersSent) return void res.destroy();
-  if (error instanceof HttpError) {
-    for (const [name, value] of Object.entries(error.headers)) res.setHeader(name, value);
-  }
+  for (const [name, value] of Object.entries(headersOfError(error))) res.setHeader(name, value);
   sendJson(res, httpStatusOfError(error).status, bodyOf(error));
 }
 
@@ -112,28 +111,6 @@ function errorBody(error: unknown): ErrorBody {
     ...(error instanceof HistoryCompactedError ? { oldest: error.oldest } : {}),
   };
   return { error: { code: httpStatusOfError(error).code, message, ...more } };
-}
-
-/** The HTTP status and the error code for an exception. Unexpected exceptions become 500. */
-export function httpStatusOfError(error: unknown): { status: number; code: string } {
-  if (error instanceof HttpError) return { status: error.status, code: error.code };
-  if (!(error instanceof MusterError)) return { status: 500, code: 'internal' };
-  const { code } = error;
-  const statuses: Readonly<Record<string, number>> = {
-    'invalid-input': 400,
-    'unit-file-syntax': 400,
-    'files-mismatch': 400,
-    'not-found': 404,
-    conflict: 409,
-    'restore-held': 409,
-    compacted: 410,
-    'store-unavailable': 503,
-    'store-full': 507,
-    'store-untrusted': 503,
-    'systemd-unavailable': 503,
-    'systemd-refused': 502,
-  };
-  return { status: statuses[code] ?? 500, code };
 }
 
 export function toJsonBuffer(body: unknown): Buffer {

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { InvalidInputError, messageOf } from '@muster/core';
+import { ErrorWithHeaders } from './errors.ts';
 
 /**
  * Large request bodies could exhaust musterd's heap. So there are limits for the size of a body,
@@ -26,7 +27,7 @@ export class BodyMemoryLimit {
 
   /**
    * Registers the body of a request.
-   * @returns a function to call with the size of the body so far; it throws {HttpError} 503 when
+   * @returns a function to call with the size of the body so far; it throws {RequestError} 503 when
    *   other large bodies leave too little memory
    */
   begin(res: ServerResponse): (size: number) => void {
@@ -40,7 +41,7 @@ export class BodyMemoryLimit {
       if (isOver || size <= smallBodyBytes) return;
       if (this.#bytes - ownBytes + size > maxTotalBytes) {
         const message = 'this musterd is busy with other large requests; try again';
-        throw new HttpError(503, 'busy', message, { headers: { Connection: 'close' } });
+        throw new ErrorWithHeaders('busy', message, { Connection: 'close' });
       }
       this.#bytes += size - ownBytes;
       ownBytes = size;
@@ -58,14 +59,14 @@ export async function peekJsonBody(source: BodySource): Promise<unknown> {
 }
 
 /**
- * @throws {HttpError} 413, 415 or 503
+ * @throws {RequestError} 413, 415 or 503
  * @throws {InvalidInputError} when the body is not JSON
  */
 export async function readJson(source: BodySource, maxBytes = maxBodyBytes): Promise<unknown> {
   if (peeked.has(source.req)) return peeked.get(source.req);
   const type = source.req.headers['content-type'] ?? '';
   if (!/^application\/json\s*(;|$)/i.test(type)) {
-    throw new HttpError(415, 'content-type', 'Content-Type must be application/json');
+    throw new RequestError('content-type', 'Content-Type must be application/json');
   }
   const body = parseJson(await readBody(source, maxBytes));
   if (body.type === 'parsed') return body.value;
@@ -73,7 +74,7 @@ export async function readJson(source: BodySource, maxBytes = maxBodyBytes): Pro
 }
 
 /**
- * @throws {HttpError} 413 when the body is larger than `maxBytes`, 503 when other large bodies
+ * @throws {RequestError} 413 when the body is larger than `maxBytes`, 503 when other large bodies
  *   leave too little memory
  */
 export async function readBody(
@@ -100,7 +101,7 @@ type ParsedJson =
   | { readonly type: 'parsed'; readonly value: unknown }
   | { readonly type: 'malformed'; readonly why: string };
 
-/** Parses JSON in UTF-8. @throws {HttpError} 413 when it has too many keys and values */
+/** Parses JSON in UTF-8. @throws {RequestError} 413 when it has too many keys and values */
 export function parseJson(bytes: Uint8Array): ParsedJson {
   if (hasMoreValues(bytes, maxJsonValues)) {
     throw refuse(`the body has more than ${maxJsonValues} keys and values`);
@@ -129,9 +130,7 @@ function hasMoreValues(bytes: Uint8Array, max: number): boolean {
   return count > max;
 }
 
-function refuse(message: string): HttpError {
-  return new HttpError(413, 'too-large', message, {
-    // The rest of the body is not read, so the connection cannot be used for another request.
-    headers: { Connection: 'close' },
-  });
+function refuse(message: string): RequestError {
+  // The rest of the body is not read, so the connection cannot be used for another request.
+  return new ErrorWithHeaders('too-large', message, { Connection: 'close' });
 }

@@ -1,6 +1,7 @@
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { InvalidInputError } from '@muster/core';
 import { quoted, shorten } from '@muster/protocol/schemas/quoted';
+import { ErrorWithHeaders } from './errors.ts';
 import type { HttpExchange } from './exchange.ts';
 
 type Handler = (exchange: HttpExchange) => Promise<void>;
@@ -14,12 +15,12 @@ export interface ApiRoute {
 /**
  * Returns the route's handler for the method, and the parameters in the path.
  * @param path - still percent-encoded, without the query
- * @throws {HttpError} 404 without a route; 405 with `Allow` when the route lacks the method
+ * @throws {RequestError} 404 without a route; 405 with `Allow` when the route lacks the method
  * @throws {InvalidInputError} when a segment is not properly percent-encoded
  */
 export function resolveHandler(route: ApiRoute | undefined, method: string, path: string) {
   if (route === undefined)
-    throw new HttpError(404, 'no-such-path', `there is nothing at ${shorten(path)}`);
+    throw new RequestError('no-such-path', `there is nothing at ${shorten(path)}`);
   const segments = path.split('/');
   const params: Record<string, string> = {};
   for (const [i, part] of route.path.split('/').entries()) {
@@ -29,8 +30,8 @@ export function resolveHandler(route: ApiRoute | undefined, method: string, path
   const handler = route.methods[method === 'HEAD' ? 'GET' : method];
   if (handler !== undefined) return { handler, params };
   const allowed = Object.keys(route.methods).join(', ');
-  throw new HttpError(405, 'method', `${method} is not supported here, only ${allowed}`, {
-    headers: { Allow: allowed },
+  throw new ErrorWithHeaders('method', `${method} is not supported here, only ${allowed}`, {
+    Allow: allowed,
   });
 }
 

@@ -1,4 +1,4 @@
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 
 /**
  * Limits how many streams of one kind this musterd serves at once. Each stream needs resources of
@@ -7,21 +7,21 @@ import { HttpError } from '@muster/control/common/errors';
 export class StreamLimit {
   readonly #max: number;
   readonly #what: string;
-  readonly #code: string;
+  readonly #code: 'too-many-streams' | 'busy';
   #open = 0;
 
   /** @param what - the kind of stream for the error message, in the plural */
-  constructor(max: number, what: string, code = 'too-many-streams') {
+  constructor(max: number, what: string, code: 'too-many-streams' | 'busy' = 'too-many-streams') {
     this.#code = code;
     this.#max = max;
     this.#what = what;
   }
 
-  /** Runs a stream until it ends. @throws {HttpError} 503 when the limit is reached */
+  /** Runs a stream until it ends. @throws {RequestError} 503 when the limit is reached */
   async run<T>(stream: () => Promise<T>): Promise<T> {
     if (this.#open >= this.#max) {
       const message = `this musterd already serves ${this.#max} ${this.#what}; try another one, or later`;
-      throw new HttpError(503, this.#code, message);
+      throw new RequestError(this.#code, message);
     }
     this.#open += 1;
     try {

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { InvalidInputError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { sendStream } from './exchange.ts';
@@ -123,7 +123,7 @@ export class BinaryTransfer {
   #openBody(): AsyncIterator<unknown> {
     const { req, res } = this.#exchange;
     if (!hasBinaryBody(req)) {
-      throw new HttpError(415, 'content-type', `Content-Type must be ${binaryContentType}`);
+      throw new RequestError('content-type', `Content-Type must be ${binaryContentType}`);
     }
     if (req.headers.expect !== undefined && req.httpVersion === '1.1') res.writeContinue();
     return req.iterator({ destroyOnReturn: false });

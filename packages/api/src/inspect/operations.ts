@@ -1,7 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import { perServer } from '@muster/control/common/context';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { NotFoundError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import { machineUsageResponse } from '@muster/protocol/schemas/machine-responses';
@@ -155,10 +155,10 @@ async function findMachine(name: string, registry: UnitRegistry): Promise<string
   const machines = [...new Set(candidates.map(({ machine }) => machine))];
   const [machine] = machines;
   if (machine === undefined) {
-    throw new HttpError(409, 'not-placed', `unit "${name}" is not on any machine`);
+    throw new RequestError('not-placed', `unit "${name}" is not on any machine`);
   }
   if (machines.length === 1) return machine;
   const list = machines.sort().join(', ');
   const message = `unit "${name}" is on ${machines.length} machines, choose one: ${list}`;
-  throw new HttpError(409, 'several-machines', message);
+  throw new RequestError('several-machines', message);
 }

@@ -1,6 +1,6 @@
 import { isTooOld } from '@muster/client';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { matchesSchema } from '@muster/control/common/matches-schema';
 import { apiUrlOf, getFromPeer } from '@muster/control/common/peers';
 import { linkSignals, messageOf, MusterError } from '@muster/core';
@@ -209,6 +209,16 @@ export function journalGapLine(
   return { type: 'missing', machine, units, leftAt, ...why };
 }
 
+/** Why a machine's journal cannot be read. It becomes a line of the merged journal, and no response. */
+class JournalGapError extends MusterError {
+  readonly code: string;
+
+  constructor(code: string, message: string, options?: ErrorOptions) {
+    super(message, options);
+    this.code = code;
+  }
+}
+
 const silenceMs = 5000;
 /** The limit for the query string, because Node accepts only 16 kB of request headers. */
 const maxQueryLength = 15_000;
@@ -233,8 +243,8 @@ async function* readMachineJournal(
     for (const text of texts) {
       const line: unknown = JSON.parse(text ?? 'null');
       if (!matchesSchema(localJournalLine, line))
-        throw new HttpError(502, 'bad-answer', 'its answer is no journal');
-      if (line.type === 'error') throw new HttpError(502, line.code, line.message);
+        throw new JournalGapError('bad-answer', 'its answer is no journal');
+      if (line.type === 'error') throw new JournalGapError(line.code, line.message);
       yield { line, size: text?.length ?? 0 };
     }
   }
@@ -248,7 +258,7 @@ async function* remoteJournal(
   const { units, clock } = context;
   const query = search.toString();
   if (query.length > maxQueryLength) {
-    throw new HttpError(400, 'too-many-units', 'it has too many of these units; name fewer');
+    throw new JournalGapError('too-many-units', 'it has too many of these units; name fewer');
   }
   const { machines } = (await units.cluster()).snapshot();
   const apiUrl = apiUrlOf(machine, machines.get(machine) ?? null);
@@ -272,17 +282,18 @@ async function* remoteJournal(
     const { status, body } = await getFromPeer(context, request);
     if (isTooOld({ status })) {
       const message = 'its musterd is too old for this, or refuses this server';
-      throw new HttpError(502, 'machine-too-old', message);
+      throw new JournalGapError('machine-too-old', message);
     }
-    if (status !== 200) throw new HttpError(502, 'bad-answer', `it answers with status ${status}`);
+    if (status !== 200) throw new JournalGapError('bad-answer', `it answers with status ${status}`);
     for await (const piece of body) {
       waitsSince = null;
       yield piece;
       waitsSince = clock.monotonic();
     }
   } catch (error) {
-    if (!call.signal.aborted && error instanceof HttpError) throw error;
-    throw new HttpError(502, 'machine-silent', 'it does not answer', { cause: error });
+    if (!call.signal.aborted && (error instanceof RequestError || error instanceof JournalGapError))
+      throw error;
+    throw new JournalGapError('machine-silent', 'it does not answer', { cause: error });
   } finally {
     end();
   }

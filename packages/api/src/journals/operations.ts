@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events';
 import { projectOwnsUnitName, wasUnitOnMachine } from '@muster/control/access/deployer-rights';
 import { perServer } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import type { Clock, ClusterSnapshot } from '@muster/core';
 import type { JournalPosition, MergedJournalRequest } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/journal-schemas';
@@ -102,7 +102,7 @@ function narrowToProject(
   request: MergedJournalRequest,
 ): MergedJournalRequest {
   if ((request.project ?? project) !== project) {
-    throw new HttpError(403, 'forbidden', `a deployer of ${project} reads only its journals`);
+    throw new RequestError('forbidden', `a deployer of ${project} reads only its journals`);
   }
   const { resume } = request;
   if (resume === undefined) return { ...request, project };

@@ -1,4 +1,4 @@
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import {
   compileGlob,
   InvalidInputError,
@@ -62,7 +62,7 @@ export function validateJournalSelection(
   if (sources.size === 0 && follow !== true) {
     const where = machine === undefined ? 'any machine' : 'that machine';
     const message = `none of these units is on ${where}, or was there lately`;
-    throw new HttpError(409, 'not-placed', message);
+    throw new RequestError('not-placed', message);
   }
   const holders = [...sources.values()].filter((stays) => [...stays.values()].includes(null));
   if (holders.length > maxJournalMachines) {

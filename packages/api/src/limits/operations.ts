@@ -1,5 +1,5 @@
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { decideProjectLimits } from '@muster/control/limits/decide-limits';
 import { renderAllLimits } from '@muster/control/limits/render-limits';
 import { removeLimits, setLimits } from '@muster/control/limits/write-limits';
@@ -32,7 +32,7 @@ export const limitsOperations: OperationsByPath = {
         if (context.access === undefined) {
           const message =
             'limits need a cluster that "musterctl init" has made: in this one, a unit could get around them through etcd or the API';
-          throw new HttpError(409, 'no-authority', message);
+          throw new RequestError('no-authority', message);
         }
         await assertServerVersionsKnown(context, project, request);
         return setLimits(writeContextOf(exchange, context), project, request);
@@ -71,5 +71,5 @@ async function assertServerVersionsKnown(
   // The other refusals come first, because --force overrides them too.
   decideProjectLimits(snapshot, project, request);
   const message = `the server ${unknown.name} is absent or has another version, and an older musterd would open ${project} again: bring it back with version ${self.version}, remove it with "musterctl machine forget", or say --force`;
-  throw new HttpError(409, 'older-version', message);
+  throw new RequestError('older-version', message);
 }

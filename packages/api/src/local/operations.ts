@@ -1,5 +1,5 @@
 import type { ApiContext, LocalEtcdStatusApi } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import type { LocalEtcdReport } from '@muster/core/recovery';
 import {
   restoreNoticeResponse,
@@ -40,7 +40,7 @@ export const localEtcdStatusOperations: OperationsByPath = {
       handle: async (exchange, context) => {
         const { name, certificate } = exchange.caller;
         if (certificate !== null && storeOf(context).isRevoked(certificate)) {
-          throw new HttpError(403, 'forbidden', `the certificate of ${name} is revoked`);
+          throw new RequestError('forbidden', `the certificate of ${name} is revoked`);
         }
         const outcome = await storeOf(context).take(
           await readValidJson(exchange, signedRestoreNotice),
@@ -66,5 +66,5 @@ const nothing: Omit<LocalEtcdReport, 'notice'> = {
 function storeOf({ localStore }: ApiContext): LocalEtcdStatusApi {
   if (localStore !== undefined) return localStore;
   const message = 'this cluster was not made by "musterctl init", so it has no notices';
-  throw new HttpError(409, 'no-authority', message);
+  throw new RequestError('no-authority', message);
 }

@@ -1,6 +1,6 @@
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
 import type { ApiContext, ServerHealthSource, WriteContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { retryWithSnapshot } from '@muster/control/common/retry';
 import { setCredential } from '@muster/control/credentials/write-credential';
 import { shortList } from '@muster/core';
@@ -138,7 +138,7 @@ async function ownKeptFiles({ keptFiles }: ApiContext): Promise<KeptUnitFilesBod
 
 /**
  * Records that the operator accepts the restore, so that the leader ends the hold. Idempotent.
- * @throws {HttpError} 409 when it is refused, or when more would happen than the operator has seen
+ * @throws {RequestError} 409 when it is refused, or when more would happen than the operator has seen
  */
 async function acceptRestore(
   writer: WriteContext,
@@ -151,7 +151,7 @@ async function acceptRestore(
     const { restore, revision } = snapshot;
     if (restore?.id !== seen.restore) throw stale('the cluster has another restore, or none');
     if (restore.hold !== 'held') return { revision };
-    if (refusal !== null) throw new HttpError(409, 'not-now', refusal);
+    if (refusal !== null) throw new RequestError('not-now', refusal);
     assertNoWorse(renderRestore(snapshot, null), seen);
     const written = await units.restores.write({
       ...restore,
@@ -175,8 +175,8 @@ function assertNoWorse(
     throw stale(`more units would start by now: ${shortList(more.map(({ unit }) => unit))}`);
 }
 
-function stale(why: string): HttpError {
-  return new HttpError(409, 'stale-plan', `the restore is not accepted, because ${why}`);
+function stale(why: string): RequestError {
+  return new RequestError('stale-plan', `the restore is not accepted, because ${why}`);
 }
 
 const surveyLimitMs = 5000;

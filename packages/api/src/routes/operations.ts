@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { peerUnreachableError } from '@muster/control/common/peers';
 import { retryCertificateOrder } from '@muster/control/routes/retry-order';
 import { messageOf } from '@muster/core';
@@ -41,7 +41,7 @@ export const ingressRouteOperations: OperationsByPath = {
         const certificate = await (isWorker
           ? askLeader(context)
           : context.units.routeCaCertificate());
-        if (certificate === null) throw new HttpError(404, 'not-found', noAuthority);
+        if (certificate === null) throw new RequestError('not-found', noAuthority);
         return { certificate };
       },
     },
@@ -72,7 +72,7 @@ async function askLeader({ units, peers }: ApiContext): Promise<string | null> {
   }
 }
 
-function unreachable(why: string): HttpError {
+function unreachable(why: string): RequestError {
   return peerUnreachableError(
     `this worker cannot ask the leader for the CA (${why}): run it on a server`,
   );

@@ -1,7 +1,7 @@
 import { ApiError } from '@muster/client';
 import { assertFeatureSupported } from '@muster/control/common/assert-supported';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { peerUnreachableError } from '@muster/control/common/peers';
 import { resolveRunTarget } from '@muster/control/runs/choose-place';
 import { peerClientOf } from '@muster/control/runs/reach-runner';
@@ -95,8 +95,7 @@ async function readLogins({ units }: ApiContext, { unit, file }: ImageQuery) {
     if (!args.includes(`--authfile=/run/credstore/${name}`)) continue;
     const stored = await units.credentials.read(name);
     if (!stored)
-      throw new HttpError(
-        409,
+      throw new RequestError(
         'refused',
         `the login ${name} is not set: use "musterctl credential set ${name}"`,
       );
@@ -115,7 +114,7 @@ async function describeOn(
   const peer = await peerClientOf(context, machine);
   return peer.describeLocalImages(query, signal).catch((cause: unknown) => {
     if (cause instanceof ApiError && cause.code === 'refused')
-      throw new HttpError(409, 'refused', cause.message);
+      throw new RequestError('refused', cause.message);
     throw peerUnreachableError(`machine ${machine} does not respond: ${messageOf(cause)}`, cause);
   });
 }
@@ -129,13 +128,12 @@ async function describeHere(
   try {
     return { images: await containers.describeImages(query, signal) };
   } catch (error) {
-    throw new HttpError(409, 'refused', `${self.hostname}: ${messageOf(error)}`);
+    throw new RequestError('refused', `${self.hostname}: ${messageOf(error)}`);
   }
 }
 
-function noPodmanError(): HttpError {
-  return new HttpError(
-    409,
+function noPodmanError(): RequestError {
+  return new RequestError(
     'not-placed',
     'no machine with podman can pull it before the unit is placed',
   );

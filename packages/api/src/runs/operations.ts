@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { chooseCopyForRun } from '@muster/control/runs/choose-place';
 import { connectToRunner } from '@muster/control/runs/reach-runner';
 import type { RemoteRunStarter } from '@muster/control/runs/reach-runner';
@@ -125,8 +125,7 @@ async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<vo
 async function assertKnowsExec({ units }: ApiContext, id: string): Promise<void> {
   const machine = (await units.cluster()).snapshot().machines.get(id);
   if (machine === undefined || knowsFeature(machine, 'exec')) return;
-  throw new HttpError(
-    409,
+  throw new RequestError(
     'older-version',
     `the musterd of ${machine.hostname} is too old for exec: upgrade it`,
   );

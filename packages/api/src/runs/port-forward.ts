@@ -3,7 +3,7 @@ import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { ApiError, forwardSocket, isTooOld } from '@muster/client';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { peerUnreachableError } from '@muster/control/common/peers';
 import { chooseCopyForRun } from '@muster/control/runs/choose-place';
 import { peerClientOf } from '@muster/control/runs/reach-runner';
@@ -97,7 +97,7 @@ function chooseTarget(
   const state = snapshot.states.get(unit)?.get(machine);
   // While the unit is down, another program may have its port.
   if (state === undefined || isDown(state))
-    throw new HttpError(409, 'refused', `${unit} does not run: see "musterctl status ${unit}"`);
+    throw new RequestError('refused', `${unit} does not run: see "musterctl status ${unit}"`);
   const fixed = unitFactsIn(snapshot, unit, state.hash).requirements.resources?.ports ?? [];
   const declared = [
     ...(state.port === undefined ? [] : [{ port: state.port, address: null }]),
@@ -150,7 +150,7 @@ async function connectOnThisMachine({
     }
   }
   const message = `${unit} on ${hostname} accepts no connection on port ${port}: ${messageOf(failure)}`;
-  throw new HttpError(409, 'refused', message);
+  throw new RequestError('refused', message);
 }
 
 /** Passes the frames on unread, so that pings and flow control work from end to end. */
@@ -164,9 +164,9 @@ async function relay(
     const { hostname } = target;
     if (!(cause instanceof ApiError))
       throw peerUnreachableError(`${hostname} does not answer: ${messageOf(cause)}`, cause);
-    if (!isTooOld(cause)) throw new HttpError(409, 'refused', cause.message);
+    if (!isTooOld(cause)) throw new RequestError('refused', cause.message);
     const message = `the musterd of ${hostname} may be too old for port-forward: ${cause.message}`;
-    throw new HttpError(409, 'older-version', message);
+    throw new RequestError('older-version', message);
   });
   const client = completeHttpUpgrade(exchange);
   const close = (): void => {

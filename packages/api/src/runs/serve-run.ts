@@ -3,7 +3,7 @@ import type { RemoteRun, ExecFrameChannel } from '@muster/client';
 import type { RemoteRunStarter } from '@muster/control/runs/reach-runner';
 import { InvalidInputError, messageOf, ExecRefusedError } from '@muster/core';
 import { execStartRequest, terminalSize } from '@muster/protocol/schemas/run-schemas';
-import { httpStatusOfError } from '../http/exchange.ts';
+import { httpStatusOfError } from '../http/errors.ts';
 import { parseJson } from '../http/request-body.ts';
 import { validateBody } from '../v1/check-body.ts';
 

@@ -1,6 +1,6 @@
 import { serversOnlyMessage } from '@muster/control/common/cluster-access';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { quorumStatusOf } from '@muster/core/recovery';
 import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
@@ -47,7 +47,7 @@ export const etcdServerOperations: OperationsByPath = {
       handle: async ({ req, res }, context) => {
         const plan = await maintainerOf(context).confirm();
         if ('why' in plan)
-          throw new HttpError(409, 'not-now', `etcd cannot be maintained now: ${plan.why}`);
+          throw new RequestError('not-now', `etcd cannot be maintained now: ${plan.why}`);
         if (plan.type === 'give') addAuditFields(req, { machine: plan.machine, work: plan.work });
         const body = renderPlan(plan.type === 'give' ? { ...plan, type: 'busy' } : plan);
         sendJson(res, body.next === null ? 200 : 202, body);
@@ -71,5 +71,5 @@ function maintainerOf({ servers, maintenance }: ApiContext) {
     servers?.isManaged === true
       ? serversOnlyMessage
       : 'muster maintains only an etcd that "musterctl init" has made; use etcdctl for your own';
-  throw new HttpError(409, 'not-now', why);
+  throw new RequestError('not-now', why);
 }

@@ -1,6 +1,6 @@
 import { budgetBytesForUnits } from '@muster/control/access/hourly-budgets';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { renderStates, renderUnitDetail, renderUnits } from '@muster/control/render/render';
 import { destroyUnits } from '@muster/control/units/destroy-units';
 import { waitByDirectPolling } from '@muster/control/units/direct-polling';
@@ -215,8 +215,8 @@ async function writeRequests(
   return writeAndLintUnits(context, requests, write);
 }
 
-function busy(name: string): HttpError {
-  return new HttpError(409, 'conflict', `unit "${name}" is being changed by others, try again`);
+function busy(name: string): RequestError {
+  return new RequestError('conflict', `unit "${name}" is being changed by others, try again`);
 }
 
 async function batchResponse({ units }: ApiContext, results: readonly { revision: number }[]) {

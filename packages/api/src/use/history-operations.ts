@@ -1,6 +1,6 @@
 import { perServer } from '@muster/control/common/context';
 import type { ApiContext } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { collectUsageHistory, localUsageHistory } from '@muster/control/use/collect-history';
 import { machinesToPollForUsage } from '@muster/control/use/collect-usage';
 import { pollMachines } from '@muster/control/use/poll-machines';
@@ -79,7 +79,7 @@ async function projectHistory(exchange: HttpExchange, context: ApiContext) {
 
 async function machineHistory(exchange: HttpExchange, context: ApiContext) {
   if (exchange.caller.role === 'deployer')
-    throw new HttpError(403, 'forbidden', 'a deployer sees only the history of its project');
+    throw new RequestError('forbidden', 'a deployer sees only the history of its project');
   const chosen = await machineInPath(exchange, context);
   return collectUsageHistory([chosen], undefined, context, exchange.signal);
 }

@@ -9,13 +9,13 @@ import {
   shortTokenId,
 } from '@muster/trust';
 import type { RequesterAndTime } from '@muster/trust';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 
 export const maxClockSkewMs = 5 * 60_000;
 
 /**
  * Validates a join request, and returns the name for its certificate.
- * @throws {InvalidInputError | HttpError} if it does not match the token, or the clocks differ
+ * @throws {InvalidInputError | RequestError} if it does not match the token, or the clocks differ
  */
 export function validateJoinRequest(token: JoinToken, request: JoinRequest, now: number): string {
   const { machine, time } = request;
@@ -33,7 +33,7 @@ export function validateJoinRequest(token: JoinToken, request: JoinRequest, now:
   if (Math.abs(time - now) > maxClockSkewMs) {
     const [own, server] = [time, now].map((ms) => new Date(ms).toISOString());
     const message = `the clocks differ by more than 5 minutes: it is ${own} on ${machine.hostname} and ${server} on the server; set them right`;
-    throw new HttpError(409, 'clock-skew', message);
+    throw new RequestError('clock-skew', message);
   }
   return machine.id;
 }
@@ -51,7 +51,7 @@ interface JoinFacts {
 
 /**
  * Returns the identity record to store for a join.
- * @throws {ConflictError | HttpError}
+ * @throws {ConflictError | RequestError}
  */
 export function decideJoinIdentity(facts: JoinFacts): Identity {
   const { name, token, machine, keyHash, before, origin } = facts;
@@ -94,7 +94,7 @@ function assertIdIsFree({ name, token, before, present }: JoinFacts): void {
   const mayTakeOver = token.role === 'server' && (before === null || present?.awaySince !== null);
   if (present !== null && !mayTakeOver) {
     const message = `${present.hostname} is present with the machine-id ${name}; if this machine is a copy of it, give it a new /etc/machine-id`;
-    throw new HttpError(409, 'machine-present', message);
+    throw new RequestError('machine-present', message);
   }
   if (before?.role === 'server' && token.role === 'worker') {
     throw new ConflictError(

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { confinedProjectOf, readConfinedMark } from '@muster/core/confinement';
 import { bundlesNamedIn } from '@muster/core/files';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 
 /** Returns a snapshot that contains the project's limits, or null if the project has none. */
@@ -17,9 +17,9 @@ export async function snapshotWithProjectLimits(
   return snapshot.limits.has(project) ? snapshot : null;
 }
 
-export function projectNotConfinedError(project: string): HttpError {
+export function projectNotConfinedError(project: string): RequestError {
   const message = `project ${project} has no limits, so its deployers are only readers: ask an admin for "musterctl limits set ${project}"`;
-  return new HttpError(403, 'forbidden', message);
+  return new RequestError('forbidden', message);
 }
 
 export function isFileConfinedToProject(

@@ -1,7 +1,7 @@
 import { formatBytes } from '@muster/core';
 import type { Clock } from '@muster/core';
 import type { ProjectByteBudget } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 
 /** The bytes charged for each write, to cover its own records and those that it causes. */
 export const budgetBytesPerWrite = 1024;
@@ -45,7 +45,7 @@ export class DeployerWriteBudgets {
     const seconds = Math.ceil((endsAt - now) / 1000);
     const remedy = bytes > maxBytes ? 'send less' : `try again in ${Math.ceil(seconds / 60)} min`;
     const message = `the deployers of ${project} may send ${formatBytes(maxBytes)} ${what} in an hour, and this is more than is left: ${remedy}, or ask an admin`;
-    throw new HttpError(429, 'over-budget', message, { headers: { 'Retry-After': `${seconds}` } });
+    throw new RequestError('over-budget', message, { retryAfterSeconds: seconds });
   }
 }
 

@@ -8,7 +8,7 @@ import {
 } from '@muster/core/recovery';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { ApiContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryOnConflict } from '../common/retry.ts';
 import { assertOtherPassword, projectsWithBackups } from '../credentials/backup-secrets.ts';
 
@@ -27,7 +27,7 @@ export async function setBackupStorage(
   if (claimBackupStorage === undefined) {
     const message =
       'muster does not run the etcd of this cluster, so it cannot back it up: give each project a secret PROJECT-backup.env';
-    throw new HttpError(409, 'own-etcd', message);
+    throw new RequestError('own-etcd', message);
   }
   const variables = parseResticEnv(env);
   assertBackupStorageVariables(variables);
@@ -42,7 +42,7 @@ export async function setBackupStorage(
   const isSamePlace = old?.storage.location === location;
   if (old !== null && !isSamePlace && !force) {
     const message = `the snapshots in ${old.storage.location} would no longer be listed, restored or expired: copy all its files to the new storage if you need them, and say --force`;
-    throw new HttpError(409, 'refused', message);
+    throw new RequestError('refused', message);
   }
   const claim = {
     variables,

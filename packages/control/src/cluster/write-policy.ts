@@ -7,7 +7,7 @@ import { renderPolicy } from '../render/render.ts';
 
 /**
  * Changes the settings of the cluster.
- * @throws {HttpError} 409 when other clients keep changing them, or a musterd is too old
+ * @throws {RequestError} when other clients keep changing them, or a musterd is too old
  */
 export async function writeSchedulerPolicy(
   writer: WriteContext,

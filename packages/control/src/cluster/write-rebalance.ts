@@ -1,7 +1,7 @@
 import type { Rebalance } from '@muster/core';
 import type { RebalanceBegunBody, RebalanceRequest, RebalanceStoppedBody } from '@muster/protocol';
 import type { PlanningWriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot } from '../common/retry.ts';
 import { renderRebalance } from '../render/render.ts';
 
@@ -9,7 +9,7 @@ const busy = 'the rebalance is being changed by others, try again';
 
 /**
  * Asks the leader to begin a rebalance, if there are units to move.
- * @throws {HttpError} 409 when a rebalance is under way, or something prevents moves now
+ * @throws {RequestError} when a rebalance is under way, or something prevents moves now
  */
 export async function beginRebalance(
   writer: PlanningWriteContext,
@@ -21,7 +21,7 @@ export async function beginRebalance(
     if (before !== null && !hasFailed(before)) throw alreadyRunning(before);
     const { obstacle, moves } = explainer.rebalance(snapshot);
     if (obstacle !== null) {
-      throw new HttpError(409, 'not-now', `nothing is moved now: ${obstacle}`);
+      throw new RequestError('not-now', `nothing is moved now: ${obstacle}`);
     }
     if (moves.length === 0) {
       return { revision, result: 'nothing', rebalance: renderRebalance(snapshot) };
@@ -54,7 +54,7 @@ function hasFailed({ end, moves }: Rebalance): boolean {
   return end?.type === 'failed' && moves.length === 0;
 }
 
-function alreadyRunning({ origin }: Rebalance): HttpError {
+function alreadyRunning({ origin }: Rebalance): RequestError {
   const message = `a rebalance is under way, asked for by ${origin.by}: it can be stopped, or waited for`;
-  return new HttpError(409, 'conflict', message);
+  return new RequestError('conflict', message);
 }

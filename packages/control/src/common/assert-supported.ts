@@ -1,15 +1,15 @@
 import { featuresOfUnitFile, machinesTooOldFor, unitFactsOf } from '@muster/core';
 import type { ClusterSnapshot, VersionedFeature, UnitRegistry, UnitWrite } from '@muster/core';
 import { routeHostRefs } from '@muster/core/routes';
-import { HttpError } from './errors.ts';
+import { RequestError } from './errors.ts';
 
-/** @throws {HttpError} 409 when a musterd that may become the leader would ignore the request */
+/** @throws {RequestError} when a musterd that may become the leader would ignore the request */
 export function assertFeatureSupported(
   snapshot: ClusterSnapshot,
   feature: VersionedFeature = 'moves',
 ): void {
   const problem = olderVersionProblem(snapshot, feature);
-  if (problem !== null) throw new HttpError(409, 'older-version', problem);
+  if (problem !== null) throw new RequestError('older-version', problem);
 }
 
 type NewFile = readonly [unit: string, text: string | undefined];
@@ -37,7 +37,7 @@ export function unsupportedOptionProblem(
 }
 
 /**
- * Throws 409 if a musterd is too old for an option. Reads the cluster only if a file has one.
+ * Throws `older-version` if a musterd is too old for an option. Reads the cluster only if a file has one.
  * @param writes - only those with a new file, because stopping a unit must work in any cluster
  */
 export async function assertOptionsSupported(
@@ -47,7 +47,7 @@ export async function assertOptionsSupported(
   const files = writes.map(({ name, set }): NewFile => [name, set?.file]);
   if (newerOptions(files).size === 0) return;
   const problem = unsupportedOptionProblem((await registry.cluster()).snapshot(), files);
-  if (problem !== null) throw new HttpError(409, 'older-version', problem);
+  if (problem !== null) throw new RequestError('older-version', problem);
 }
 
 /** Returns a message that names a musterd too old for the feature, or null if there is none. */

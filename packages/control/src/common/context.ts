@@ -176,6 +176,6 @@ export type PlanningWriteContext = WriteContext & { readonly explainer: Placemen
 
 /** Counts the bytes that a project is about to store. */
 export interface ProjectByteBudget {
-  /** @throws {HttpError} `over-budget`, in which case the bytes are not counted */
+  /** @throws {RequestError} `over-budget`, in which case the bytes are not counted */
   spend(store: 'etcd' | 'files', bytes: number): void;
 }

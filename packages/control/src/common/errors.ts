@@ -2,23 +2,25 @@ import { MusterError } from '@muster/core';
 import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 
-/** An error with an HTTP status. Clients get its code and message; the cause is only logged. */
-export class HttpError extends MusterError {
-  readonly code: string;
-  readonly status: number;
-  /** Additional response headers, such as `Allow`. */
-  readonly headers: Readonly<Record<string, string>>;
+interface RequestErrorOptions {
+  readonly cause?: unknown;
+  readonly retryAfterSeconds?: number;
+}
+
+/** A request is refused or has failed. Clients get the code and message; the cause is only logged. */
+export class RequestError extends MusterError {
+  readonly code: ErrorCode;
+  /** How long the client should wait before it tries again, if that is known. */
+  readonly retryAfterSeconds: number | undefined;
 
   constructor(
-    status: number,
-    code: string,
+    code: ErrorCode,
     message: string,
-    options: { headers?: Record<string, string>; cause?: unknown } = {},
+    { cause, retryAfterSeconds }: RequestErrorOptions = {},
   ) {
-    super(message, options.cause === undefined ? {} : { cause: options.cause });
-    this.status = status;
+    super(message, cause === undefined ? {} : { cause });
     this.code = code;
-    this.headers = options.headers ?? {};
+    this.retryAfterSeconds = retryAfterSeconds;
   }
 }
 
@@ -34,8 +36,7 @@ export function isRefusal(error: unknown): error is MusterError {
 /** Why musterd refuses one unit of a request. */
 export interface UnitRefusal {
   readonly name: string;
-  readonly status: 400 | 404 | 409;
-  readonly code: string;
+  readonly code: ErrorCode;
   /** The rule for confined projects that the file breaks. */
   readonly rule?: string;
   /** A full sentence that names the unit. */
@@ -47,13 +48,13 @@ export interface UnitRefusal {
 }
 
 /** The request contains units that musterd refuses. Nothing of the request was stored. */
-export class UnitsRefusedError extends HttpError {
+export class UnitsRefusedError extends RequestError {
   readonly units: readonly UnitRefusal[];
 
   constructor(units: readonly [UnitRefusal, ...UnitRefusal[]]) {
     const [first] = units;
     const rest = units.length > 1 ? ` (and ${units.length - 1} more; nothing was stored)` : '';
-    super(first.status, first.code, `${first.message}${rest}`);
+    super(first.code, `${first.message}${rest}`);
     this.units = units;
   }
 }
@@ -61,12 +62,12 @@ export class UnitsRefusedError extends HttpError {
 /** Builds the problem of one unit, with a message that puts the unit's name before the reason. */
 export function unitRefusal(
   name: string,
-  code: string,
+  code: ErrorCode,
   reason: string,
-  { status = 400, line = null }: Partial<Pick<UnitRefusal, 'status' | 'line'>> = {},
+  line: number | null = null,
 ): UnitRefusal {
   const message = `unit "${name}": ${line === null ? '' : `line ${line}: `}${reason}`;
-  return { name, status, code, message, reason, line };
+  return { name, code, message, reason, line };
 }
 
 export function assertNoUnitRefusals([first, ...rest]: readonly UnitRefusal[]): void {

@@ -15,7 +15,7 @@ import type {
 import { shorten } from '@muster/protocol/schemas/quoted';
 import { machineDnsName } from '@muster/trust';
 import { serversOnlyMessage } from './cluster-access.ts';
-import { HttpError } from './errors.ts';
+import { RequestError } from './errors.ts';
 
 /** A CA, a certificate and its key as PEM texts, not as file names. */
 export interface TlsMaterial {
@@ -120,13 +120,13 @@ function poolOf(tls: TlsMaterial, view: IdentityView): Pool {
 
 /**
  * Sends a GET request to another machine, and returns its response whatever the status is.
- * @throws {HttpError} 403 on a worker, and 502 if the machine does not respond
+ * @throws {RequestError} `forbidden` on a worker, and `machine-unreachable` if the machine does not respond
  */
 export async function getFromPeer(
   { peers, access, confinedTo }: PeerContext,
   { machine, apiUrl, path, ...call }: PeerRequest,
 ): Promise<PeerResponse> {
-  if (access?.role === 'worker') throw new HttpError(403, 'forbidden', serversOnlyMessage);
+  if (access?.role === 'worker') throw new RequestError('forbidden', serversOnlyMessage);
   const peer = await peers(machine, apiUrl);
   const url = new URL(path, 'http://localhost');
   if (confinedTo !== undefined) url.searchParams.set('confined', confinedTo);
@@ -154,13 +154,13 @@ async function* bodyOf(response: IncomingMessage): AsyncGenerator<Uint8Array> {
   }
 }
 
-export function peerUnreachableError(message: string, cause?: unknown): HttpError {
-  return new HttpError(502, 'machine-unreachable', message, { cause });
+export function peerUnreachableError(message: string, cause?: unknown): RequestError {
+  return new RequestError('machine-unreachable', message, { cause });
 }
 
 /**
  * Returns the URL of another machine's API.
- * @throws {HttpError} 502 when the machine is not present or has published no URL
+ * @throws {RequestError} when the machine is not present or has published no URL
  */
 export async function findPeerApiUrl(id: string, registry: UnitRegistry): Promise<string> {
   return apiUrlOf(id, await registry.machine(id));
@@ -169,7 +169,7 @@ export async function findPeerApiUrl(id: string, registry: UnitRegistry): Promis
 /** Like `findPeerApiUrl`, for a record that has been read. */
 export function apiUrlOf(id: string, machine: Machine | null): string {
   if (machine === null) {
-    throw new HttpError(502, 'machine-absent', `machine ${shorten(id)} is not present`);
+    throw new RequestError('machine-absent', `machine ${shorten(id)} is not present`);
   }
   if (machine.apiUrl !== null) return machine.apiUrl;
   // A listener on all addresses has no URL without the machine's own address.

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '@muster/core';
 import type { WriteContext } from './context.ts';
-import { HttpError } from './errors.ts';
+import { RequestError } from './errors.ts';
 
 /** How long a request waits for the cluster view to reach a revision that it knows of. */
 export const viewCatchUpTimeoutMs = 5000;
@@ -24,7 +24,7 @@ export async function retryOnConflict<T>(
 
 /**
  * Like `retryOnConflict`, for a write that is decided from the latest snapshot of the cluster.
- * @throws {HttpError} 409 with `message` if all attempts had a conflict
+ * @throws {RequestError} with `message` if all attempts had a conflict
  */
 export async function retryWithSnapshot<T>(
   { units, clock, signal }: WriteContext,
@@ -38,6 +38,6 @@ export async function retryWithSnapshot<T>(
     if (written === null) await clock.sleep(conflictPauseMs, signal);
     return written;
   }, maxAttempts);
-  if (result === null) throw new HttpError(409, 'conflict', message);
+  if (result === null) throw new RequestError('conflict', message);
   return result;
 }

@@ -15,7 +15,7 @@ import {
   projectBackupVariables,
 } from '@muster/core/recovery';
 import type { ResticVariables } from '@muster/core/recovery';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryOnConflict } from '../common/retry.ts';
 
 /** Deployers can read each secret with their project's prefix, so those never get the storage's keys. */
@@ -101,5 +101,5 @@ export function assertOtherPassword(
     .matchAll(/RESTIC_PASSWORD=(["']?)(.*?)\1(?:\s+#.*|\s*)$/gm);
   if (![...assignments].some(([, , password]) => password === cluster['RESTIC_PASSWORD'])) return;
   const message = `the secret ${name}, which workers can get, has the same RESTIC_PASSWORD= as the cluster's backups, which give root: use two different passwords`;
-  throw new HttpError(409, 'refused', message);
+  throw new RequestError('refused', message);
 }

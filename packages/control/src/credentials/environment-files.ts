@@ -9,7 +9,7 @@ import {
   variableNamesIn,
 } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { filesUsingCredential } from './credential-uses.ts';
 
 /*
@@ -23,7 +23,7 @@ const maxNames = 50;
 /**
  * Checks a value that is about to be stored, if a unit reads it with `EnvironmentFile=`.
  * @returns warnings
- * @throws {HttpError} 409 if systemd would print a part of it
+ * @throws {RequestError} if systemd would print a part of it
  */
 export function checkEnvironmentValue(
   snapshot: ClusterSnapshot,
@@ -34,7 +34,7 @@ export function checkEnvironmentValue(
   const { lines, isLogged } = describeFindings(name, value);
   if (!isLogged || isForced) return lines;
   const remedy = `${name} is unchanged: correct the value, or say --force`;
-  throw new HttpError(409, 'refused', [...lines, remedy].join('\n'));
+  throw new RequestError('refused', [...lines, remedy].join('\n'));
 }
 
 /** Names the variables that are lost if a file of variables replaces the stored one. */

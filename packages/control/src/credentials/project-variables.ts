@@ -14,7 +14,7 @@ import {
 import type { UnitRegistry } from '@muster/core';
 import type { VariablesBody, VariablesPatch, VariablesWrittenBody } from '@muster/protocol';
 import type { ProjectByteBudget, WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryOnConflict } from '../common/retry.ts';
 import {
   composeVariablesMessage,
@@ -121,9 +121,9 @@ function assertReadable(
 ): void {
   for (const [name, value] of changes) {
     if (value === null) continue;
-    if (isCompose) throw new HttpError(409, 'refused', composeVariablesMessage(project));
+    if (isCompose) throw new RequestError('refused', composeVariablesMessage(project));
     if (other === undefined || !variableNeedsQuotes(value)) continue;
     const message = `${name} needs systemd's quotes, but ${other} does not read ${variablesSecretOf(project)} with EnvironmentFile= in [Service]: change the unit, or store the whole file with "musterctl credential set"`;
-    throw new HttpError(409, 'refused', message);
+    throw new RequestError('refused', message);
   }
 }

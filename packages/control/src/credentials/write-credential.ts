@@ -7,7 +7,7 @@ import type { CredentialWrittenBody } from '@muster/protocol';
 import { projectOwnsUnitName } from '../access/deployer-rights.ts';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { ProjectByteBudget } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { assertOtherPassword } from './backup-secrets.ts';
 import {
@@ -189,7 +189,7 @@ export async function removeCredential(
     const more = units.length > maxNamedUnits ? ` and ${units.length - maxNamedUnits} more` : '';
     const named = `${units.slice(0, maxNamedUnits).join(', ')}${more}`;
     const message = `${name} is named by ${named}: change or destroy these units first`;
-    throw new HttpError(409, 'in-use', message);
+    throw new RequestError('in-use', message);
   }
   const revision = await registry.credentials.remove(name, stored.modRevision);
   if (revision === null) throw busy(name);
@@ -255,7 +255,7 @@ export function assertCredentialUsedOnlyByProject(
   const other = users.find((unit) => !projectOwnsUnitName(snapshot, project, unit));
   if (other === undefined) return;
   const message = `${other} names ${name} and is not in project ${project}, so this needs an admin`;
-  throw new HttpError(403, 'forbidden', message);
+  throw new RequestError('forbidden', message);
 }
 
 function isFull({ credentials }: ClusterSnapshot, project: string, wanted: string): boolean {
@@ -265,7 +265,7 @@ function isFull({ credentials }: ClusterSnapshot, project: string, wanted: strin
   return others.length >= maxCredentials;
 }
 
-function tooMany(project: string): HttpError {
+function tooMany(project: string): RequestError {
   const message = `project ${project} can have ${maxCredentials} credentials: remove one, or put several values into one`;
-  return new HttpError(409, 'conflict', message);
+  return new RequestError('conflict', message);
 }

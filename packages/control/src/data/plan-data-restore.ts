@@ -13,14 +13,14 @@ import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
 import { unitAppliedAt } from '@muster/core/recovery';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { dataOperationRefusal } from '../machines/data-operation-refusal.ts';
 import { sharedDirectoryRefusal } from '../machines/plan-data-move.ts';
 import { plannedPlacementOf } from '../projects/placements.ts';
 
 /**
  * Plans `musterctl data restore`. Without a wish, the units stay on their machine if it is present.
- * @throws {HttpError} 409 if the units could not run on the machine afterwards
+ * @throws {RequestError} if the units could not run on the machine afterwards
  */
 export function planDataRestore(
   snapshot: ClusterSnapshot,
@@ -107,5 +107,5 @@ function chooseMachine(
 }
 
 function refuse(reason: string): never {
-  throw new HttpError(409, 'not-now', `the data cannot be restored: ${reason}`);
+  throw new RequestError('not-now', `the data cannot be restored: ${reason}`);
 }

@@ -12,7 +12,7 @@ import type { StoredUnitFile } from '@muster/data';
 import type { DataOperationRequest } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { PlanningWriteContext, WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot } from '../common/retry.ts';
 import { planDataMove } from '../machines/plan-data-move.ts';
 import { planDataRestore } from './plan-data-restore.ts';
@@ -45,13 +45,13 @@ export function clientOperationOf(
   try {
     return helper && parseClientHelper(subject, helper);
   } catch (error) {
-    throw new HttpError(409, 'not-now', messageOf(error));
+    throw new RequestError('not-now', messageOf(error));
   }
 }
 
 /**
  * Asks the leader for a move with data or a restore. If the same one is under way, it is returned.
- * @throws {HttpError} 409 if it is impossible; nothing was written then
+ * @throws {RequestError} if it is impossible; nothing was written then
  */
 export async function requestDataOperation(
   writer: PlanningWriteContext,
@@ -100,8 +100,7 @@ function planMove(
   const now = writer.clock.now();
   if (stored !== undefined && writer.units.dataOperations.isFromBackup(stored, snapshot)) {
     const remedy = `find out which machine has the data, and end it with musterctl data cancel --force ${unit}`;
-    throw new HttpError(
-      409,
+    throw new RequestError(
       'not-now',
       `the unfinished move of ${unit} may come from a backup of the cluster: ${remedy}`,
     );
@@ -157,20 +156,19 @@ function assertLeaderReaches(
 ): void {
   for (const id of [from ?? to, to]) {
     if (id !== leader?.machine && machines.get(id)?.apiUrl === null)
-      throw new HttpError(502, 'machine-unreachable', `the leader cannot call machine ${id}`);
+      throw new RequestError('machine-unreachable', `the leader cannot call machine ${id}`);
   }
 }
 
 function unfinishedError(
   { machines }: ClusterSnapshot,
   state: DataOperationState | DataOperation,
-): HttpError {
+): RequestError {
   const { kind, unit, to } = state;
   const finish = dataOperationCommand(state, machines.get(to)?.hostname ?? to);
   const end = 'requestedAt' in state ? `data cancel ${unit}` : `destroy ${clientHelperName(state)}`;
   const remedy = `finish it with "${finish}", or end it with "musterctl ${end}"`;
-  return new HttpError(
-    409,
+  return new RequestError(
     'not-now',
     `${unit} is busy, because a ${kind} of its data is unfinished: ${remedy}`,
   );
@@ -178,7 +176,7 @@ function unfinishedError(
 
 /**
  * Asks the leader to undo an operation. With `force`, it ends at once, and everything stays as it is.
- * @throws {HttpError} 409 if it cannot be undone any more
+ * @throws {RequestError} if it cannot be undone any more
  */
 export function cancelDataOperation(
   writer: WriteContext,
@@ -200,8 +198,7 @@ export function cancelDataOperation(
       if (canCancelDataOperation(stored)) return store(writer, { ...stored, isCanceled: true });
     }
     const remedy = 'say --force to end it and leave the units and their data as they are';
-    throw new HttpError(
-      409,
+    throw new RequestError(
       'not-now',
       `it is too late to undo the ${stored.kind} of ${unit}: ${remedy}`,
     );

@@ -4,7 +4,7 @@ import { messageOf } from '@muster/core';
 import type { Machine } from '@muster/core';
 import type { ServedBundles } from '@muster/core/files';
 import type { ApiContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError, isErrorCode } from '../common/errors.ts';
 import { peerUnreachableError } from '../common/peers.ts';
 import { formatMachineName } from './holders.ts';
 
@@ -16,7 +16,7 @@ export interface BundleOperation<T> {
   readonly canRepeat?: () => boolean;
 }
 
-/** Error codes of another machine that are passed on to the client. Any other becomes a 502. */
+/** Error codes of another machine that are passed on to the client. Any other becomes `machine-unreachable`. */
 const passedCodes: ReadonlySet<string> = new Set([
   'busy',
   'conflict',
@@ -56,7 +56,7 @@ export async function tryMachinesInOrder<T>(
     }
   }
   const isSilence = (error: unknown): boolean =>
-    error instanceof HttpError && error.code === 'machine-unreachable';
+    error instanceof RequestError && error.code === 'machine-unreachable';
   throw failures.find((error) => !isSilence(error)) ?? failures[0] ?? none;
 }
 
@@ -75,8 +75,8 @@ async function askPeer<T>(
   try {
     return await ask(client);
   } catch (cause) {
-    if (cause instanceof ApiError && passedCodes.has(cause.code)) {
-      throw new HttpError(cause.status, cause.code, cause.message, { cause });
+    if (cause instanceof ApiError && isErrorCode(cause.code) && passedCodes.has(cause.code)) {
+      throw new RequestError(cause.code, cause.message, { cause });
     }
     const what = cause instanceof UnreachableError ? 'does not answer' : 'has failed';
     throw peerUnreachableError(`${name} ${what}: ${messageOf(cause)}`, cause);

@@ -81,7 +81,7 @@ export async function protectBundlesFromGc(
       const bound = unitFactsOf(name, file).bundles.find((each) => each.digest === digest);
       const place = bound === undefined ? digest : fileSourceName(bound);
       const reason = `the cluster does not have the files for ${place}: musterctl has to send them first`;
-      return unitRefusal(name, 'tree-missing', reason, { status: 409 });
+      return unitRefusal(name, 'tree-missing', reason);
     }),
   );
 }

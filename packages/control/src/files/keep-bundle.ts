@@ -10,7 +10,7 @@ import type {
 import type { BundleStoredBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { ApiContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import {
   formatMachineName,
@@ -77,7 +77,7 @@ export async function storeAndReplicateBundle(
 
 /**
  * Waits for a snapshot in which a replica is present.
- * @throws {HttpError} after a timeout
+ * @throws {RequestError} after a timeout
  */
 export async function waitForAnyReplica(context: BundleUploadContext): Promise<ClusterSnapshot> {
   const { units, clock } = context;
@@ -92,14 +92,14 @@ export async function waitForAnyReplica(context: BundleUploadContext): Promise<C
   }
 }
 
-export function noBundleReplicaError(snapshot: ClusterSnapshot | null): HttpError {
+export function noBundleReplicaError(snapshot: ClusterSnapshot | null): RequestError {
   const absent =
     snapshot?.bundleReplicas?.machines.filter((id) => !snapshot.machines.has(id)) ?? [];
   const why =
     absent.length > 0
       ? `the machines that keep files are absent (${absent.join(', ')}): bring one back`
       : 'no machine keeps files: that takes a machine that runs units, is a server if the cluster has servers, and has a TCP address in api.listen unless it is the only one';
-  return new HttpError(503, 'no-keeper', why);
+  return new RequestError('no-keeper', why);
 }
 
 async function addBundle(
@@ -110,14 +110,14 @@ async function addBundle(
   const open = async (missing: FileSelection): Promise<BundleContentStream> => {
     if (missing.every((bits, i) => (bits & ~(files.selection[i] ?? 0)) === 0)) return files;
     const message = 'the keeper lacks more files than were sent: send them again';
-    throw new HttpError(409, 'tree-missing', message);
+    throw new RequestError('tree-missing', message);
   };
   try {
     await store.add(manifest, open, { signal });
   } catch (cause) {
     if (!(cause instanceof FilesNoSpaceError)) throw cause;
     const message = `machine ${self.machineId} (${self.hostname}) cannot keep the files: ${cause.message}`;
-    throw new HttpError(507, cause.code, message, { cause });
+    throw new RequestError(cause.code, message, { cause });
   }
 }
 
@@ -153,11 +153,11 @@ function onlyCopy(snapshot: ClusterSnapshot, digest: Digest, { lacking }: Copies
   return `only machine ${names} keeps the files${why}; if the one copy is lost, they have to be sent again`;
 }
 
-function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): HttpError {
+function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): RequestError {
   if (lacking.length === 0) return noBundleReplicaError(snapshot);
   const reasons = lacking.map(whyLacking).join('; ');
   const message = `the files have arrived, but not on two keepers: ${reasons}. Mend that and try again. To go on with one copy, stop musterd on the keepers that do not fetch, and start it again after the upload`;
-  return new HttpError(503, 'files-few-copies', message);
+  return new RequestError('files-few-copies', message);
 }
 
 /** Resolves when the view has another snapshot, or after a second. */

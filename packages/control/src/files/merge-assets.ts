@@ -4,7 +4,7 @@ import { buildSelection, mergeEarlierAssets } from '@muster/core/files';
 import type { Digest, Manifest, BundleContentStream } from '@muster/core/files';
 import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
 import type { ApiContext, ProjectByteBudget } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { tryMachinesInOrder } from './ask-machines.ts';
 import { rankReplicasForUpload } from './holders.ts';
 import { noBundleReplicaError, storeAndReplicateBundle } from './keep-bundle.ts';
@@ -77,7 +77,7 @@ async function buildBundle(
     manifest = mergeEarlierAssets(own, earlier);
   } catch (cause) {
     const message = `a file bundle cannot take the assets of earlier versions, because ${messageOf(cause)}: name a smaller folder in Assets=`;
-    throw new HttpError(409, 'refused', message, { cause });
+    throw new RequestError('refused', message, { cause });
   }
   const noFiles = { selection: buildSelection(manifest, () => false), chunks: Readable.from([]) };
   if (manifest === own) return own.digest;
@@ -88,5 +88,5 @@ async function buildBundle(
 
 function throwMissing(digest: Digest): never {
   const message = `the keeper lacks the tree ${digest.slice(0, 12)}, which Assets= needs: try again`;
-  throw new HttpError(409, 'tree-missing', message);
+  throw new RequestError('tree-missing', message);
 }

@@ -9,7 +9,7 @@ import type { ClusterSnapshot } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
 import type { ProjectLimits, ConfinementRefusal } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import { assertNoUnitRefusals, HttpError, unitRefusal } from '../common/errors.ts';
+import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 import { overQuotaPhrase, projectQuotaUsage } from './quota.ts';
 
@@ -35,7 +35,7 @@ export function addSandboxOptions(
     length > projectQuotaUsage(snapshot, project).units
   ) {
     const excess = overQuotaPhrase(limits, 'units', length);
-    throw new HttpError(409, 'refused', `${project} would have ${excess}`);
+    throw new RequestError('refused', `${project} would have ${excess}`);
   }
   const texts = new Map(units.map(({ name, file }) => [name, file]));
   const problems: UnitRefusal[] = [];
@@ -62,5 +62,5 @@ function missingDiskMax(name: string, text: string): UnitRefusal[] {
 }
 
 function problemOf({ code: rule, unit, line, message }: ConfinementRefusal): UnitRefusal {
-  return { ...unitRefusal(unit, 'unit-file', message, { line }), rule };
+  return { ...unitRefusal(unit, 'unit-file', message, line), rule };
 }

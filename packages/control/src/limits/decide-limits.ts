@@ -18,7 +18,7 @@ import type { ProjectLimits, StoredLimits } from '@muster/core/confinement';
 import type { LimitsRequest } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { unitFilesInUse } from './live-files.ts';
 import type { UnitNameAndFile } from './live-files.ts';
 import { applyLimitsRequest, overlappingPorts } from './next-limits.ts';
@@ -70,11 +70,11 @@ export function assertLimitsRemovable(snapshot: ClusterSnapshot, project: string
     ? `--project ${project}`
     : `'${projectNamePrefix(project)}*'`;
   const message = `project ${project} has units: first run "musterctl destroy ${verb}"`;
-  throw new HttpError(409, 'in-use', message);
+  throw new RequestError('in-use', message);
 }
 
 function refuse(message: string): never {
-  throw new HttpError(409, 'refused', message);
+  throw new RequestError('refused', message);
 }
 
 function assertApart({ project, ports, hosts }: ProjectLimits, other: ProjectLimits): void {
@@ -221,7 +221,7 @@ function warningsOf(
   return warnings;
 }
 
-/** Returns null for a project that is not confined. @throws {HttpError} 409 if the record is damaged */
+/** Returns null for a project that is not confined. @throws {RequestError} if the record is damaged */
 export function projectLimitsOf(snapshot: ClusterSnapshot, project: string): StoredLimits | null {
   const limits = allProjectLimits(snapshot).get(project);
   if (limits !== null) return limits ?? null;

@@ -145,7 +145,7 @@ export async function assertNoConfinementViolations(
       unit &&
       (confinedResourceConflict(owners, unit) ?? (snapshot && projectNameConflict(snapshot, unit)));
     if (reason === null) return [];
-    return { name, status: 409, code: 'confined', message: reason, reason, line: null } as const;
+    return { name, code: 'confined', message: reason, reason, line: null } as const;
   });
   assertNoUnitRefusals(problems);
 }

@@ -6,7 +6,7 @@ import { isGeneratedBackupSecret, isRestorePending } from '@muster/core/recovery
 import type { LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
 import { shortTokenId } from '@muster/trust';
 import type { WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { assertLimitsRemovable, decideProjectLimits } from './decide-limits.ts';
 import { renderLimits } from './render-limits.ts';
@@ -34,7 +34,7 @@ function assertNoStorageKeys({ credentials }: ClusterSnapshot, project: string):
   for (const [name, credential] of credentials) {
     if (!hasProjectPrefix(project, name) || !isGeneratedBackupSecret(credential)) continue;
     const message = `the deployers of ${project} could read the keys of the backup storage in ${name}: first run "musterctl credential remove ${name}"`;
-    throw new HttpError(409, 'refused', message);
+    throw new RequestError('refused', message);
   }
 }
 
@@ -85,7 +85,7 @@ export async function removeLimits(
         ? `token revoke ${shortTokenId(first.hash)}`
         : `certificate revoke ${first.name}`;
     const message = `project ${project} has deployers or tokens for them (${shortList([...names])}): revoke each, as with "musterctl ${verb}"`;
-    throw new HttpError(409, 'in-use', message);
+    throw new RequestError('in-use', message);
   });
 }
 

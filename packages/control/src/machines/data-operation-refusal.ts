@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 
 function unfinishedOperationOf(
   snapshot: ClusterSnapshot,
@@ -20,12 +20,11 @@ export function dataOperationRefusal(
   return `a ${operation.kind} of its data is unfinished; see musterctl data status`;
 }
 
-/** @throws {HttpError} 409, because a plain move could put the unit on a partial copy of its data */
+/** @throws {RequestError} because a plain move could put the unit on a partial copy of its data */
 export function assertNoRunningDataOperation(snapshot: ClusterSnapshot, name: string): void {
   const operation = unfinishedOperationOf(snapshot, [name]);
   if (operation === undefined || operation.result !== undefined) return;
-  throw new HttpError(
-    409,
+  throw new RequestError(
     'not-now',
     `${name} cannot be moved now: ${dataOperationRefusal(snapshot, [name])}`,
   );

@@ -10,7 +10,7 @@ import { noteAgainstPin } from '@muster/core/recovery';
 import type { MoveBegunBody, MoveRequest } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { PlanningWriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot } from '../common/retry.ts';
 import { isMachineAbsent } from '../render/absent-machines.ts';
 import { unitsRolledBackByMove } from '../rolling-updates/failed-file.ts';
@@ -23,7 +23,7 @@ const maxAttempts = 10;
 /**
  * Asks the leader to move a unit to a machine, with all units that have to be with it.
  * @throws {NotFoundError} if there is no such unit
- * @throws {HttpError} 409 when it cannot be moved there now; nothing was written then
+ * @throws {RequestError} when it cannot be moved there now; nothing was written then
  */
 export async function requestUnitMove(
   writer: PlanningWriteContext,
@@ -145,9 +145,9 @@ function isStickyAndUnplaced(snapshot: ClusterSnapshot, name: string): boolean {
 function assertConsent({ leaveData }: Wish, units: readonly string[], from: string): void {
   if (leaveData === true) return;
   const message = `the data of ${units.join(', ')} stay behind on ${from} (Sticky=yes). To take them along: musterctl move --with-data`;
-  throw new HttpError(409, 'leaves-data', message);
+  throw new RequestError('leaves-data', message);
 }
 
-function notNow(name: string, reason: string): HttpError {
-  return new HttpError(409, 'not-now', `${name} cannot be moved there now: ${reason}`);
+function notNow(name: string, reason: string): RequestError {
+  return new RequestError('not-now', `${name} cannot be moved there now: ${reason}`);
 }

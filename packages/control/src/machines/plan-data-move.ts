@@ -14,21 +14,21 @@ import type { ClusterSnapshot, PlacementExplainer, PlannedMove } from '@muster/c
 import { noteAgainstPin } from '@muster/core/recovery';
 import type { DataMovePlanBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { dataOperationRefusal } from './data-operation-refusal.ts';
 import { jobsRunAgainByMove } from './move-unit.ts';
 
 /**
  * Returns the units and directories that `musterctl move --with-data` has to move.
- * @throws {HttpError} 409 if the move is impossible, or would leave data behind
+ * @throws {RequestError} if the move is impossible, or would leave data behind
  */
 export function planDataMove(
   snapshot: ClusterSnapshot,
   explainer: PlacementExplainer,
   { name, machine }: { readonly name: string; readonly machine: string },
 ): DataMovePlanBody {
-  const refusal = (reason: string): HttpError =>
-    new HttpError(409, 'not-now', `${name} cannot be moved with its data: ${reason}`);
+  const refusal = (reason: string): RequestError =>
+    new RequestError('not-now', `${name} cannot be moved with its data: ${reason}`);
   const factsOf = (unit: string) => currentFactsOf(snapshot, unit);
   if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
   assertFeatureSupported(snapshot, 'dataMoves');

@@ -2,7 +2,7 @@ import { tryOrNull, unitsTiedTo, unitsWithBackup } from '@muster/core';
 import type { ClusterSnapshot, ClusterView, Revision } from '@muster/core';
 import type { MachineForgottenBody, MachinesDeclaredLostBody } from '@muster/protocol';
 import type { WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { waitForView } from '../common/wait-for-view.ts';
 import { isMachineAbsent, unitsAssignedTo } from '../render/absent-machines.ts';
@@ -34,7 +34,7 @@ export async function declareMachinesLost(
  * repeated request changes nothing.
  * @param options - `dropsPins` lets the machine's sticky units start elsewhere without their data.
  *   Only an admin may decide this; otherwise they wait for the machine.
- * @throws {HttpError} 409 when the machine is present, or returns before it is forgotten
+ * @throws {RequestError} when the machine is present, or returns before it is forgotten
  */
 export async function forgetMachine(
   writer: WriteContext,
@@ -123,11 +123,11 @@ function isLossRemoved(view: ClusterView, machine: string): boolean {
   return tryOrNull(() => view.snapshot().losses.has(machine)) === false;
 }
 
-function presentError(machine: string, { machines }: ClusterSnapshot): HttpError {
+function presentError(machine: string, { machines }: ClusterSnapshot): RequestError {
   const isAway = machines.get(machine)?.awaySince != null;
   const why = isAway
     ? 'its musterd was stopped, and its units may run on until the machine counts as absent'
     : 'it is present';
   const message = `machine ${machine} cannot be forgotten: ${why}; only a machine that is absent can`;
-  return new HttpError(409, 'machine-present', message);
+  return new RequestError('machine-present', message);
 }

@@ -3,7 +3,7 @@ import type { ClusterSnapshot, DrainTask, Maintenance } from '@muster/core';
 import type { CordonBody, CordonRequest, DrainBegunBody, DrainRequest } from '@muster/protocol';
 import { assertFeatureSupported, olderVersionProblem } from '../common/assert-supported.ts';
 import type { WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot } from '../common/retry.ts';
 import { unitsRolledBackByMove } from '../rolling-updates/failed-file.ts';
 
@@ -13,7 +13,7 @@ type Content = Omit<Maintenance, 'machine' | 'modRevision'>;
  * Changes what is stored about the maintenance of a machine.
  * @param change - returns the new record, or null to remove it
  * @returns the snapshot from which this was decided, and the revision of the write
- * @throws {HttpError} 409 when others keep changing the record; nothing was written then
+ * @throws {RequestError} when others keep changing the record; nothing was written then
  */
 export async function writeMaintenance(
   writer: WriteContext,
@@ -39,7 +39,7 @@ export function futileRebootFields(
 /**
  * Cordons or uncordons a machine. A second cordon replaces the first one.
  * @param request - null uncordons the machine, and ends its drain
- * @throws {HttpError} 409 when a musterd would ignore the cordon, dpkg is running, or other clients
+ * @throws {RequestError} when a musterd would ignore the cordon, dpkg is running, or other clients
  *   keep changing it; nothing was written then
  */
 export async function writeCordon(
@@ -53,7 +53,7 @@ export async function writeCordon(
     if (cordon !== null) assertFeatureSupported(now);
     if (cordon === null && isInstallingPackages(now, machine)) {
       const message = `machine ${machine} is installing packages, and takes no units before dpkg has ended: see \`musterctl updates\``;
-      throw new HttpError(409, 'not-now', message);
+      throw new RequestError('not-now', message);
     }
     const task = stored?.task;
     const mark = task?.type === 'reboot' ? 'isRebootEnded' : 'isDrainEnded';
@@ -83,7 +83,7 @@ function acceptedNeed(snapshot: ClusterSnapshot, id: string): Maintenance['accep
 
 /**
  * Asks the leader to drain a machine. If a drain exists, its remaining units are retried.
- * @throws {HttpError} 409 from `writeMaintenance` or `drainRefusal`
+ * @throws {RequestError} from `writeMaintenance` or `drainRefusal`
  */
 export async function requestDrain(
   writer: WriteContext,
@@ -117,12 +117,12 @@ export async function requestDrain(
 }
 
 /** Returns the error that refuses a drain of the machine, or null if it may be drained. */
-export function drainRefusal(snapshot: ClusterSnapshot, machine: string): HttpError | null {
+export function drainRefusal(snapshot: ClusterSnapshot, machine: string): RequestError | null {
   const older = olderVersionProblem(snapshot, 'moves');
-  if (older !== null) return new HttpError(409, 'older-version', older);
+  if (older !== null) return new RequestError('older-version', older);
   if (snapshot.maintenance.get(machine)?.task?.type !== 'reboot') return null;
   const message = `machine ${machine} is being rebooted: cordon it to keep it empty afterwards, or uncordon it to end that`;
-  return new HttpError(409, 'not-now', message);
+  return new RequestError('not-now', message);
 }
 
 function unitsOn({ assignments }: ClusterSnapshot, machine: string): string[] {

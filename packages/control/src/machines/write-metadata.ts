@@ -35,7 +35,7 @@ export function metadataAfterPatch(
 /**
  * Changes the metadata that operators have set for a machine, all keys in one write.
  * @throws {InvalidInputError} when the result is too large to be stored
- * @throws {HttpError} 409 when other clients keep changing it; nothing was written then
+ * @throws {RequestError} when other clients keep changing it; nothing was written then
  */
 export async function writeMetadata(
   writer: WriteContext,

@@ -31,7 +31,7 @@ import { projectNotConfinedError } from '../access/deployer-rights.ts';
 import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { ProjectByteBudget } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
 import { unitsByCredential } from '../credentials/credential-uses.ts';
@@ -164,7 +164,7 @@ function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): Pr
  * Stores the unit files, and then switches the project to a new revision in one transaction. Before
  * that nothing has changed, and after it the leader does the rest. A second call writes nothing.
  * @param merged - the bundles of `Assets=`, as far as they are built. Null goes on without them.
- * @throws {HttpError} 409 when it is refused, or when another apply has come first
+ * @throws {RequestError} when it is refused, or when another apply has come first
  */
 export async function applyProject(
   writer: ProjectApplyContext,
@@ -187,7 +187,7 @@ export async function applyProject(
     const forecast = isPlanned ? last.forecast : forecastRollout(writer.explainer, planned);
     assertAllowed(planned, forecast);
     const { refusals } = await checkEnvironmentFilesOfRevision(units, planned, { isDryRun: false });
-    if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
+    if (refusals.length > 0) throw new RequestError('refused', refusals.join('\n'));
     // A revision that is completed during a merge changes which earlier versions are wanted.
     const missing = planned.wanted.assetMerges.filter((each) => !merged?.has(assetMergeKey(each)));
     if (missing.length > 0 && merged !== null)
@@ -218,7 +218,7 @@ export async function applyProject(
     return { revision, project: name, number, hasChanges: next.isNeeded };
   });
   if (body !== null) return body;
-  throw new HttpError(409, 'conflict', `project ${name} is being changed by others, try again`);
+  throw new RequestError('conflict', `project ${name} is being changed by others, try again`);
 }
 
 /** The secret comes before the units, because their first start looks for earlier snapshots. */
@@ -277,14 +277,14 @@ function assertAllowed(draft: RevisionDraft, forecast: RolloutForecast): void {
   const [first, ...more] = reasonsToRefuseApply(draft, forecast);
   if (first !== undefined) {
     const message = more.length === 0 ? first : `${first} (the plan has more reasons)`;
-    throw new HttpError(409, 'refused', message);
+    throw new RequestError('refused', message);
   }
   const { plan } = draft.request;
   if (plan === undefined) return;
   const id = hashPlanActions(draft, describeUnitChanges(draft));
   if (id === plan) return;
   const message = `the plan is ${id} by now, because the directory or the cluster has changed. Plan again`;
-  throw new HttpError(409, 'stale-plan', message);
+  throw new RequestError('stale-plan', message);
 }
 
 /** Files that the current revision does not use are rewritten, to protect them from collection. */

@@ -8,7 +8,7 @@ import {
 } from '@muster/core';
 import type { ClockAndLog, ClusterSnapshot, ClusterView, ProjectRevision } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
-import { HttpError, isRefusal } from '../common/errors.ts';
+import { RequestError, isRefusal } from '../common/errors.ts';
 import { applyProject, planProject } from './apply-project.ts';
 import type { ProjectApplyContext } from './apply-project.ts';
 import { isUndoneOnFailure, renderRollout } from './render-projects.ts';
@@ -101,7 +101,7 @@ async function undo(
     undoes: { number, why: rollout.why ?? '' },
     precondition: (latest) => {
       if (failureOf(context, latest, project)?.revision.createRevision !== createRevision)
-        throw new HttpError(409, 'stale-plan', `revision ${number} no longer fails`);
+        throw new RequestError('stale-plan', `revision ${number} no longer fails`);
     },
   };
   const isNew = (unit: string): boolean =>

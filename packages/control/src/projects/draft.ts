@@ -15,7 +15,7 @@ import type {
 import type { StoredLimits } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { olderVersionProblem } from '../common/assert-supported.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { assertSourcesHaveBundles } from '../files/check-texts.ts';
 import type { MergedAssetBundles } from '../files/merge-assets.ts';
 import { projectLimitsOf } from '../limits/decide-limits.ts';
@@ -64,7 +64,7 @@ export function draftRevision(
   const last = currentProjectRevision(snapshot, project);
   if (request.base !== undefined && request.base !== project.revision) throw overtaken(name, last);
   if (request.sync !== undefined && request.sync.before !== (project.synced ?? null)) {
-    throw new HttpError(409, 'stale-plan', `another sync of project ${name} was faster`);
+    throw new RequestError('stale-plan', `another sync of project ${name} was faster`);
   }
   const limits = projectLimitsOf(snapshot, name);
   const given = wantedProjectContent(snapshot, project, request, { reader, limits });
@@ -100,19 +100,19 @@ function readProject(snapshot: ClusterSnapshot, name: string): Project {
   const corrupt = snapshot.corrupt.find(({ key }) => keys.some((end) => key.endsWith(end)));
   if (corrupt !== undefined) {
     const message = `the record ${corrupt.key} does not parse (${corrupt.problem}): mend it with etcdctl`;
-    throw new HttpError(409, 'refused', message);
+    throw new RequestError('refused', message);
   }
   return project ?? { name, revision: 0, written: 0, unwritten: [], done: [], modRevision: 0 };
 }
 
-function overtaken(name: string, last: ProjectRevision | null): HttpError {
+function overtaken(name: string, last: ProjectRevision | null): RequestError {
   const from = last?.origin.commit === undefined ? '' : ` from ${last.origin.commit}`;
   const what =
     last === null
       ? 'it was destroyed'
       : `${last.origin.by} has applied revision ${last.number}${from}`;
   const message = `project ${name} has changed since the plan: ${what}. Plan again`;
-  return new HttpError(409, 'stale-plan', message);
+  return new RequestError('stale-plan', message);
 }
 
 /**

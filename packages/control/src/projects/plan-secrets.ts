@@ -10,7 +10,7 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, GeneratedSecret, WantedUnit } from '@muster/core';
 import type { PortSpan, ProjectLimits } from '@muster/core/confinement';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { unitFilesInUse } from '../limits/live-files.ts';
 
 /** These ports lie between those that machines pick for `Ports=auto` and the kernel's own. */
@@ -105,7 +105,7 @@ function choosePort(unit: string, limits: ProjectLimits | null, taken: readonly 
   const free = [...ports.slice(start), ...ports.slice(0, start)].find((port) => !used.has(port));
   if (free !== undefined) return free;
   const remedy = 'write a number in Ports=, or remove a generated secret that is no longer used';
-  throw new HttpError(409, 'refused', `no port is free for ${unit}: ${remedy}`);
+  throw new RequestError('refused', `no port is free for ${unit}: ${remedy}`);
 }
 
 /** Writes a port into a unit file, in place of `Ports=auto` and as `$PORT`. It can be repeated. */

@@ -3,7 +3,7 @@ import { unitDnsNames } from '@muster/core';
 import type { ClusterSnapshot, Origin, UnitRegistry } from '@muster/core';
 import { createSelfSignedPair } from '@muster/trust';
 import type { ProjectByteBudget } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { assertDeployerMayWrite } from '../credentials/write-credential.ts';
 import type { RevisionDraft } from './draft.ts';
@@ -78,7 +78,7 @@ function assertHasPort(value: Buffer, { name, unit, port }: PlannedSecret): void
   if (new RegExp(`\\b${port}\\b`).test(value.toString())) return;
   const remedy = `write the secret's port in Ports=, or change it with "musterctl credential set --no-restart ${name}"`;
   const message = `${unit} gets the port ${port}, which the secret ${name} does not have: ${remedy}`;
-  throw new HttpError(409, 'refused', message);
+  throw new RequestError('refused', message);
 }
 
 async function generateValue(
@@ -113,5 +113,5 @@ async function readCertificate(units: UnitRegistry, name: string): Promise<strin
   const [found] = /-----BEGIN CERTIFICATE-----[\w\s+/=]+-----END CERTIFICATE-----/.exec(pair) ?? [];
   if (found !== undefined) return `${found}\n`;
   const message = `the secret ${name} has no certificate for {certificate}: add one in PEM, or remove that secret`;
-  throw new HttpError(409, 'refused', message);
+  throw new RequestError('refused', message);
 }

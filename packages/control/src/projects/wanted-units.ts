@@ -14,7 +14,7 @@ import {
 import type { ClusterSnapshot, Project, ProjectRevision, WantedUnit } from '@muster/core';
 import type { ProjectLimits } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import { assertNoUnitRefusals, HttpError, unitRefusal } from '../common/errors.ts';
+import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 import { isBackupJobOptional } from '../credentials/backup-secrets.ts';
 import type { NewUnitFile } from '../files/check-texts.ts';
@@ -212,7 +212,7 @@ function restored(
     const text = snapshot.files.get(hash);
     if (text === undefined) {
       const message = `the file of ${name} in revision ${number} is missing in the store: apply the directory as it was then`;
-      throw new HttpError(409, 'content-missing', message);
+      throw new RequestError('content-missing', message);
     }
     files.set(hash, text);
   }

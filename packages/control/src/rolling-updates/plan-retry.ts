@@ -25,7 +25,7 @@ import type {
   UnitState,
   UnitWrite,
 } from '@muster/core';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { isStateUpToDate } from '../render/current-state.ts';
 
 /** The target of a retry. An instance selects the change of its whole template. */
@@ -41,7 +41,7 @@ export interface ChangeRetryPlan {
   readonly changes: readonly ChangeWrite[];
 }
 
-/** @throws {NotFoundError} @throws {HttpError} 409 when the file of a failed unit is missing */
+/** @throws {NotFoundError} @throws {RequestError} when the file of a failed unit is missing */
 export function planChangeRetry(
   snapshot: ClusterSnapshot,
   target: ChangeRetryTarget,
@@ -115,7 +115,7 @@ function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitW
   const file = snapshot.files.get(hash);
   if (file === undefined) {
     const message = `the content of unit "${name}" (${hash}) is missing in the store: submit it again`;
-    throw new HttpError(409, 'content-missing', message);
+    throw new RequestError('content-missing', message);
   }
   const kept = new Set(holders.map(({ machine }) => machine));
   const counts = bumpRestartsOnMachines('restarts', unit, { machines, kept });

@@ -1,7 +1,7 @@
 import type { ClusterSnapshot, Revision, UnitRegistry, UnitWriteResult } from '@muster/core';
 import type { RolloutRetryBody } from '@muster/protocol';
 import type { WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { conflictPauseMs, retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { planChangeRetry } from './plan-retry.ts';
 import type { ChangeRetryPlan, ChangeRetryTarget } from './plan-retry.ts';
@@ -11,7 +11,7 @@ const maxAttempts = 10;
 /**
  * Restarts the failed copies of a change, and then removes its failures. If this process dies in
  * between, the failures still hold the change back, and the request can be repeated.
- * @throws {NotFoundError} @throws {HttpError} 409
+ * @throws {NotFoundError} @throws {RequestError}
  */
 export async function retryFailedChange(
   writer: WriteContext,
@@ -53,7 +53,7 @@ export async function retryFailedChange(
     return null;
   }, maxAttempts);
   if (body !== null) return body;
-  throw new HttpError(409, 'conflict', 'others keep changing these units, try again');
+  throw new RequestError('conflict', 'others keep changing these units, try again');
 }
 
 /** Reads from etcd directly, and so fails in an outage, in which the view would be stale. */

@@ -1,7 +1,7 @@
 import { getOrCreate, Mutex } from '@muster/core';
 import type { Revision, UnitRegistry, UnitWrite, UnitWriteResult } from '@muster/core';
 import type { RouteClaimWrite } from '@muster/core/routes';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { describeConfinementViolation, findPortOrDomainViolation } from '../limits/violations.ts';
 import { decideRouteHostClaim } from './decide-claim.ts';
@@ -15,7 +15,7 @@ const queues = new WeakMap<UnitRegistry, Mutex>();
 
 /**
  * Checks that a change may use its route hosts, and returns the claim to store. Writes nothing.
- * @throws {HttpError} 409 when the change is refused
+ * @throws {RequestError} when the change is refused
  */
 export async function prepareRouteHostClaim(
   registry: UnitRegistry,
@@ -25,12 +25,12 @@ export async function prepareRouteHostClaim(
   const snapshot = await view.atLeast(Math.max(1, lastClaim), viewCatchUpTimeoutMs);
   const { owners, refusals } = decideRouteHostClaim(snapshot, change);
   const refusal = refusals[0] ?? change.check?.(snapshot)[0];
-  if (refusal !== undefined) throw new HttpError(409, 'refused', refusal);
+  if (refusal !== undefined) throw new RequestError('refused', refusal);
   // Check the limits again. If they change later still, the write fails on `last-claim`.
   for (const { name, project, facts } of change.units) {
     const trespass = findPortOrDomainViolation(snapshot.limits, facts);
     if (trespass !== null && trespass.project !== project)
-      throw new HttpError(409, 'refused', describeConfinementViolation(name, trespass));
+      throw new RequestError('refused', describeConfinementViolation(name, trespass));
   }
   return { lastClaim, owners };
 }
@@ -38,7 +38,7 @@ export async function prepareRouteHostClaim(
 /**
  * Stores a change together with the claim on its route hosts, and retries after a rival claim.
  * @param write - gets no claim if the change needs none. It returns null after a conflict.
- * @throws {HttpError} 409 when the change is refused
+ * @throws {RequestError} when the change is refused
  */
 export function withRouteHostClaim<T>(
   registry: UnitRegistry,

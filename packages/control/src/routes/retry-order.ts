@@ -2,7 +2,7 @@ import { NotFoundError } from '@muster/core';
 import type { OrderRetryBody } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import type { WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot } from '../common/retry.ts';
 
 /** Ends the pause after a failed order. The attempts stay counted, so the next pause is longer. */
@@ -14,12 +14,11 @@ export function retryCertificateOrder(writer: WriteContext, host: string): Promi
       throw new NotFoundError(`no route has the host ${quoted(host)}: see musterctl routes`);
     const { order } = route;
     if (order?.problem === undefined)
-      throw new HttpError(409, 'refused', `${host} has no failed order: see musterctl routes`);
+      throw new RequestError('refused', `${host} has no failed order: see musterctl routes`);
     const now = writer.clock.now();
     if (order.isLimited && order.nextAt > now) {
       const until = new Date(order.nextAt).toISOString();
-      throw new HttpError(
-        409,
+      throw new RequestError(
         'refused',
         `the CA has asked to wait, so the next attempt is at ${until}: ${order.problem}`,
       );

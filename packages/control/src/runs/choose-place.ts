@@ -1,7 +1,7 @@
 import { holderAssignmentsOf, NotFoundError, parseUnitName, templateOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { ExecTargetBody } from '@muster/protocol';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 
 /** Lists the names to try for `web.service`: itself, then `web@.service`, then `web.timer`. */
 export function candidateUnitNames(name: string): readonly string[] {
@@ -40,12 +40,12 @@ export function chooseCopyForRun(
   if (all.length === 0) {
     const waiting = units.find((unit) => snapshot.units.get(unit)?.desiredState !== 'inactive');
     const remedy = waiting === undefined ? 'load it first' : `see "musterctl explain ${waiting}"`;
-    throw new HttpError(409, 'not-placed', `unit "${name}" is not on any machine: ${remedy}`);
+    throw new RequestError('not-placed', `unit "${name}" is not on any machine: ${remedy}`);
   }
   const copies = all.filter(({ machine }) => only === undefined || machine === only);
   if (copies.length === 0) {
     const message = `unit "${name}" is not on machine ${only}: "musterctl list-units" shows where it is`;
-    throw new HttpError(409, 'not-on-machine', message);
+    throw new RequestError('not-on-machine', message);
   }
   const places = copies.flatMap(({ unit, machine }) => {
     const present = snapshot.machines.get(machine);
@@ -54,5 +54,5 @@ export function chooseCopyForRun(
   const place =
     places.find(({ unit, machine }) => snapshot.states.get(unit)?.has(machine)) ?? places[0];
   if (place !== undefined) return place;
-  throw new HttpError(502, 'machine-absent', `the machine of unit "${name}" is not present`);
+  throw new RequestError('machine-absent', `the machine of unit "${name}" is not present`);
 }

@@ -3,7 +3,7 @@ import type { ApiClient, RemoteRun } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
 import type { ApiContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { findPeerApiUrl, peerUnreachableError } from '../common/peers.ts';
 
 export interface RemoteRunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner'> {
@@ -41,14 +41,14 @@ export async function connectToRunner(
   if (machine === context.self.machineId) {
     const { runner } = context;
     if (runner === undefined)
-      throw new HttpError(503, 'systemd-unavailable', 'this musterd runs no units');
+      throw new RequestError('systemd-unavailable', 'this musterd runs no units');
     return (request) => runner.open(request);
   }
   const peer = await peerClientOf(context, machine);
   const channel = await peer.connectLocalRun(signal).catch(async (cause: unknown) => {
     if (await isTooOldForRuns(peer, cause)) {
       const message = `the musterd of machine ${machine} is too old for runs: upgrade it`;
-      throw new HttpError(409, 'older-version', message);
+      throw new RequestError('older-version', message);
     }
     throw peerUnreachableError(`machine ${machine} takes no run: ${messageOf(cause)}`, cause);
   });

@@ -2,7 +2,7 @@ import { unitFactsOf, mayRequestCredentials } from '@muster/core';
 import type { UnitRegistry, UnitWrite } from '@muster/core';
 import type { UnitWriteResultBody } from '@muster/protocol';
 import { assertOptionsSupported } from '../common/assert-supported.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { unitCredentialWarnings } from '../credentials/credential-uses.ts';
 import { checkEnvironmentReaders } from '../credentials/environment-files.ts';
 import { checkSourcesHaveBundles, unitFilesOfWrites } from '../files/check-texts.ts';
@@ -24,7 +24,7 @@ export type WarningsByUnit = ReadonlyMap<string, readonly string[]>;
 /**
  * Validates writes against the rest of the cluster, which is read only if a file requires it.
  * @returns warnings. A warning about a credential is given only for the first unit that names it.
- * @throws {HttpError} 409 when a musterd would ignore an option, `Once=` would not work, or a route,
+ * @throws {RequestError} when a musterd would ignore an option, `Once=` would not work, or a route,
  *   a proxy, a container or an environment file is refused
  */
 export async function validateWritesInCluster(
@@ -44,7 +44,7 @@ export async function validateWritesInCluster(
     ...(containerCheckOfWrites(writing)?.((await registry.cluster()).snapshot()) ?? []),
     ...secrets.refusals,
   ];
-  if (refusals.length > 0) throw new HttpError(409, 'refused', refusals.join('\n'));
+  if (refusals.length > 0) throw new RequestError('refused', refusals.join('\n'));
   const launched = writing
     .filter(({ wasLoaded }) => wasLoaded === true)
     .map(({ write }) => ({ name: write.name, text: write.set.file }));
@@ -85,15 +85,14 @@ export async function assertNewFilesWork(
   await assertOptionsSupported(registry, fresh);
   const loose = fresh.find(({ name, set }) => !set?.project && unitFactsOf(name, set?.file).backup);
   if (loose !== undefined)
-    throw new HttpError(
-      409,
+    throw new RequestError(
       'refused',
       `Backup= of ${loose.name} needs a project: deploy its directory with musterctl apply`,
     );
   const files = new Map(unitFilesOfWrites(fresh).map(({ name, file }) => [name, file]));
   if (![...files].some(([name, text]) => mayHaveOnceOption(name, text))) return;
   const problem = onceOptionProblem((await registry.cluster()).snapshot(), files);
-  if (problem !== null) throw new HttpError(409, 'refused', problem);
+  if (problem !== null) throw new RequestError('refused', problem);
 }
 
 export function containerCheckOfWrites(writing: Writing): ReturnType<typeof containerCheck> {

@@ -12,7 +12,7 @@ import {
 } from '@muster/core';
 import type { UnitFile } from '@muster/core';
 import type { UnitWriteRequest } from '@muster/protocol';
-import { assertNoUnitRefusals, HttpError, unitRefusal } from '../common/errors.ts';
+import { assertNoUnitRefusals, RequestError, unitRefusal } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 import { checkUnitFileLeniently } from '../files/check-texts.ts';
 import type { CheckedUnitRequest, ParsedUnitFileContent } from './decide-unit-write.ts';
@@ -34,7 +34,7 @@ export interface UnitFileCheckResult {
 
 /**
  * Parses and checks unit files. Results are cached, because many instances have the same text. A
- * reader is made for each request, and throws an {@link HttpError} 413 if that has too many options.
+ * reader is made for each request, and throws an {@link RequestError} 413 if that has too many options.
  */
 export class CachingUnitFileParser {
   readonly #parsed = new Map<string, Parsed | UnitFileSyntaxError>();
@@ -68,7 +68,7 @@ export class CachingUnitFileParser {
 
 function count(total: OptionSizeLimiter, parsed: Parsed | UnitFileSyntaxError): void {
   const excess = parsed instanceof UnitFileSyntaxError ? null : total.add(parsed.file.options);
-  if (excess !== null) throw new HttpError(413, 'too-large', excess);
+  if (excess !== null) throw new RequestError('too-large', excess);
 }
 
 const plainUnitOptions = new Set(['Description', 'Documentation', 'After', 'Before', 'Wants']);
@@ -143,5 +143,5 @@ function checkContent(name: string, parsed: Parsed | UnitFileSyntaxError): UnitF
 }
 
 function syntaxProblem(name: string, { line, reason }: UnitFileSyntaxError): UnitRefusal {
-  return unitRefusal(name, 'unit-file-syntax', reason, { line });
+  return unitRefusal(name, 'unit-file-syntax', reason, line);
 }

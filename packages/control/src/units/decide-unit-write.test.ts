@@ -1,4 +1,5 @@
 import type { DesiredState, Unit } from '@muster/core';
+import { errorCodes } from '@muster/protocol/schemas/error-codes';
 import { decideUnitWrite } from './decide-unit-write.ts';
 import type { CheckedUnitRequest, UnitWriteContext } from './decide-unit-write.ts';
 import { noPlacements } from './unit-placements.ts';
@@ -46,7 +47,7 @@ function decide(request: Partial<CheckedUnitRequest>, context: Partial<UnitWrite
     case 'nothing':
       return 'nothing';
     case 'refused':
-      return `${decision.problem.status} ${decision.problem.message}`;
+      return `${errorCodes[decision.problem.code][0]} ${decision.problem.message}`;
     case 'write': {
       const { expect: from, set } = decision.write;
       const mark = decision.isNewContent ? '*' : '';

@@ -108,14 +108,14 @@ export function decideUnitWrite(
   const wanted = wantedTarget(request, context, failure);
   if ('type' in wanted) return wanted;
   if (request.isTemplate && wanted.desiredState === 'launched') {
-    return refuse(request, 400, 'template', `cannot activate template "${request.name}"`);
+    return refuse(request, 'template', `cannot activate template "${request.name}"`);
   }
   if ('type' in content) return content;
   const isOnMachines = request.isTemplate && wanted.desiredState === 'loaded';
   if (isOnMachines && !unitFactsOf(request.name, content.text).isGlobal) {
     if (request.desiredState === null) return refuseLoadedTemplate(request);
     const message = `cannot activate template "${request.name}": only one with Global=true in [X-Fleet] can be loaded, for instances that systemd starts`;
-    return refuse(request, 400, 'template', message);
+    return refuse(request, 'template', message);
   }
   // A kept unit is written even if nothing changes, because the write releases its kept copies.
   if (
@@ -183,7 +183,7 @@ function wantedTarget(
         ? 'start --replace --rolling with the old file'
         : `rollout undo ${unit.project.name}`;
     const message = `the change of unit "${name}" has failed, and a rolling restart would spread its file: leave out --rolling, correct the file, try it again (rollout retry ${name}), or go back (${back})`;
-    return refuse(request, 409, 'change-failed', message);
+    return refuse(request, 'change-failed', message);
   }
   const isOnMachines = next.restarts === unit.restarts && next.perMachine !== unit.perMachine;
   if (!isOnMachines || unit.rolling === undefined || unit.rolling.isFileOnly === true) return next;
@@ -261,7 +261,7 @@ function changesRolling(
 function newTarget(request: CheckedUnitRequest): Target | Refused {
   const { desiredState, restart } = request;
   if (typeof restart !== 'boolean') {
-    return refuse(request, 404, 'not-found', `unit "${request.name}" does not exist`);
+    return refuse(request, 'not-found', `unit "${request.name}" does not exist`);
   }
   return { desiredState: desiredState ?? (restart ? 'launched' : 'inactive'), restarts: 0 };
 }
@@ -276,12 +276,12 @@ function nextTarget(
   if (typeof restart !== 'boolean') {
     if (unit.desiredState !== 'launched') {
       const message = `unit "${name}" is ${unit.desiredState}, not launched: it cannot be restarted on single machines`;
-      return refuse(request, 409, 'not-launched', message);
+      return refuse(request, 'not-launched', message);
     }
     const missing = restart.filter((machine) => !kept.has(machine));
     if (missing.length > 0) {
       const message = `unit "${name}" is not on ${missing.join(', ')}`;
-      return refuse(request, 409, 'not-on-machine', message);
+      return refuse(request, 'not-on-machine', message);
     }
     const counters = bumpRestartsOnMachines('restarts', unit, { machines: restart, kept });
     return target('launched', counters);
@@ -333,12 +333,12 @@ function chooseContent(
   if (current === null) return given ?? refuseMissing(request);
   if (given !== null && given.hash !== current.unit.hash && !request.replace) {
     const message = `unit "${request.name}" exists with other content`;
-    return refuse(request, 409, 'other-content', message);
+    return refuse(request, 'other-content', message);
   }
   if (given !== null) return given;
   if (current.file !== null) return { hash: current.unit.hash, text: current.file };
   const message = `the content of unit "${request.name}" (${current.unit.hash}) is missing in the store: submit it again`;
-  return refuse(request, 409, 'content-missing', message);
+  return refuse(request, 'content-missing', message);
 }
 
 function refuseMissing(request: CheckedUnitRequest): Refused {
@@ -347,7 +347,7 @@ function refuseMissing(request: CheckedUnitRequest): Refused {
     template === null
       ? 'and no unit file was given'
       : `nor does its template "${template}", and no unit file was given`;
-  return refuse(request, 404, 'not-found', `unit "${name}" does not exist, ${why}`);
+  return refuse(request, 'not-found', `unit "${name}" does not exist, ${why}`);
 }
 
 /** Refuses a new file without `Global=true` for a template that is currently loaded. */
@@ -357,13 +357,8 @@ function refuseLoadedTemplate({ name }: CheckedUnitRequest): Refused {
   return { type: 'refused', problem: unitRefusal(name, 'unit-file', reason) };
 }
 
-function refuse(
-  { name }: CheckedUnitRequest,
-  status: UnitRefusal['status'],
-  code: string,
-  message: string,
-): Refused {
-  return { type: 'refused', problem: { name, status, code, message, reason: message, line: null } };
+function refuse({ name }: CheckedUnitRequest, code: UnitRefusal['code'], message: string): Refused {
+  return { type: 'refused', problem: { name, code, message, reason: message, line: null } };
 }
 
 /**
@@ -393,5 +388,5 @@ export function decideKeptUnitWrite(
     ? ['the cluster lacks', `"musterctl destroy ${name}" ends it`]
     : ['this would replace', `"musterctl accept --replace ${name}" lets the backup win`];
   const reason = `it is kept since the restore, with a file that ${why}: "musterctl accept --save DIR" writes that out, "musterctl start --replace FILE" gives it another one, and ${way}`;
-  return { type: 'refused', problem: unitRefusal(name, 'kept', reason, { status: 409 }) };
+  return { type: 'refused', problem: unitRefusal(name, 'kept', reason) };
 }

@@ -1,5 +1,5 @@
 import type { ClusterSnapshot, DataOperation, UnitRegistry } from '@muster/core';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import type { CheckedUnitRequest } from './decide-unit-write.ts';
 
 /** Returns why these units must not be changed now, or null if no operation keeps one stopped. */
@@ -19,7 +19,7 @@ export function stoppedForDataRefusal(
 
 /**
  * A change of state would fail a restore halfway, and leave its units down. A move only gives up.
- * @throws {HttpError} 409
+ * @throws {RequestError}
  */
 export async function assertNotBeingRestored(
   registry: UnitRegistry,
@@ -32,5 +32,5 @@ export async function assertNotBeingRestored(
     .filter((name) => /^(?:Sticky|MachineOf|Pod|Network)=/m.test(fileOf(name) ?? ''));
   if (names.length === 0) return;
   const refusal = stoppedForDataRefusal((await registry.cluster()).snapshot(), names, ['restore']);
-  if (refusal !== null) throw new HttpError(409, 'not-now', refusal);
+  if (refusal !== null) throw new RequestError('not-now', refusal);
 }

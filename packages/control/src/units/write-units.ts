@@ -4,7 +4,7 @@ import type { Origin, Unit, UnitRegistry } from '@muster/core';
 import { pickDefined } from '@muster/protocol';
 import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
-import { assertNoUnitRefusals, HttpError } from '../common/errors.ts';
+import { assertNoUnitRefusals, RequestError } from '../common/errors.ts';
 import type { UnitRefusal } from '../common/errors.ts';
 import { retryOnConflict } from '../common/retry.ts';
 import {
@@ -47,7 +47,7 @@ type Settled = Exclude<UnitWriteDecision, { type: 'refused' }>;
  * Carries out requests for units: all of them, or none if one is refused.
  * @returns a result for each request, in order
  * @throws {UnitsRefusedError} when nothing was stored
- * @throws {HttpError} when a musterd would ignore an option, or that a change is a rolling one
+ * @throws {RequestError} when a musterd would ignore an option, or that a change is a rolling one
  * @throws {StoreUnavailableError} when it is not known what was stored
  */
 export async function writeUnits(
@@ -126,7 +126,7 @@ async function createUnread(
     return result?.result === 'created' ? withWarnings(result, warnings) : null;
   } catch (error) {
     // Fall back to the normal path, because these errors do not apply if the unit already exists.
-    if (error instanceof HttpError || error instanceof StoreFullError) return null;
+    if (error instanceof RequestError || error instanceof StoreFullError) return null;
     throw error;
   }
 }

@@ -19,7 +19,7 @@ import type { Canary, ClusterSnapshot, Origin, PackageUpdates } from '@muster/co
 import type { PackageAction, UpdateGroupPatch } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { retryWithSnapshot } from '../common/retry.ts';
 import { writeCordon } from '../machines/write-maintenance.ts';
 
@@ -28,7 +28,7 @@ type Settings = Pick<UpdateGroupPatch, 'install' | 'soakMs' | 'release' | 'rollb
 /**
  * Returns the group's record with new settings, or null if none is needed.
  * @param settings - null turns the updates of the group off, and removes the settings
- * @throws {HttpError} 409 if a machine cannot install packages
+ * @throws {RequestError} if a machine cannot install packages
  * @throws {InvalidInputError}
  */
 export function withPackageSettings(
@@ -74,7 +74,7 @@ export function withPackageSettings(
   const lacking = machinesOfGroup(snapshot, group).find(({ system }) => system?.hasApt !== true);
   if (lacking !== undefined) {
     const message = `install= needs apt, which ${lacking.hostname} does not have: put it into another group with the metadata update-group, and use updates.needed there`;
-    throw new HttpError(409, 'not-now', message);
+    throw new RequestError('not-now', message);
   }
   return isUnderWay ? next : withNewFreeze(snapshot, next, at);
 }
@@ -107,7 +107,7 @@ export function installsNoPackages(group: string): NotFoundError {
 /**
  * Replaces the group's record with the result of `change`, or removes it for null.
  * @returns the revision of the write
- * @throws {HttpError} 409 when others keep changing the record; nothing was written then
+ * @throws {RequestError} when others keep changing the record; nothing was written then
  */
 export function changePackageUpdates(
   writer: WriteContext,
@@ -125,7 +125,7 @@ export function changePackageUpdates(
 /**
  * Starts, accepts, abandons or undoes the package rollout of a group.
  * @throws {NotFoundError} if the group installs no packages
- * @throws {HttpError} 409 if the action does not apply now
+ * @throws {RequestError} if the action does not apply now
  */
 export async function actOnPackageRollout(
   writer: WriteContext,
@@ -262,6 +262,6 @@ function nameOf({ machines, hostnames }: ClusterSnapshot, id: string): string {
   return machines.get(id)?.hostname ?? hostnames?.get(id) ?? id;
 }
 
-function notNow(message: string): HttpError {
-  return new HttpError(409, 'not-now', message);
+function notNow(message: string): RequestError {
+  return new RequestError('not-now', message);
 }

@@ -9,13 +9,13 @@ import type {
 import type { DrainProgressBody, DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { olderVersionProblem } from '../common/assert-supported.ts';
 import type { ApiContext, WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { futileRebootFields, writeMaintenance } from '../machines/write-maintenance.ts';
 import { renderDrainProgress } from '../render/drain.ts';
 
 /**
  * Asks the leader to reboot a machine. A second request before the reboot joins the first one.
- * @throws {HttpError} 409 when the machine cannot be rebooted, or as `writeMaintenance` does
+ * @throws {RequestError} when the machine cannot be rebooted, or as `writeMaintenance` does
  */
 export async function requestReboot(
   writer: WriteContext,
@@ -25,7 +25,7 @@ export async function requestReboot(
   let answer: Pick<RebootBegunBody, 'bootId' | 'result'> = { bootId: '', result: 'begun' };
   const { revision } = await writeMaintenance(writer, id, (stored, snapshot) => {
     const machine = machineToRebootOrError(snapshot, id);
-    if (machine instanceof HttpError) throw machine;
+    if (machine instanceof RequestError) throw machine;
     const record = withRebootRequested(writer, snapshot, machine, force);
     const hasJoined = stored?.task?.type === 'reboot' && stored.task.state !== 'checking';
     answer = { bootId: record.task.bootId, result: hasJoined ? 'joined' : 'begun' };
@@ -35,14 +35,14 @@ export async function requestReboot(
 }
 
 /** Returns the machine, or the error with which a request to reboot it is refused. */
-function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): Machine | HttpError {
+function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): Machine | RequestError {
   const older = olderVersionProblem(snapshot, 'reboots');
-  if (older !== null) return new HttpError(409, 'older-version', older);
+  if (older !== null) return new RequestError('older-version', older);
   const machine = snapshot.machines.get(id);
   if (machine?.system !== undefined) return machine;
   const why =
     machine === undefined ? 'it is absent' : "its musterd does not manage the system's own systemd";
-  return new HttpError(409, 'not-now', `machine ${id} cannot be rebooted: ${why}`);
+  return new RequestError('not-now', `machine ${id} cannot be rebooted: ${why}`);
 }
 
 /** The record of a machine after a request to reboot it. */
@@ -118,7 +118,7 @@ export async function previewReboot(
   const withOthers = withReboots(latest, others, { writer, isForced });
   const plan = renderDrainProgress(withOthers, explainer, asked);
   const refusal = machineToRebootOrError(latest, id);
-  if (refusal instanceof HttpError) return { ...plan, obstacle: refusal.message };
+  if (refusal instanceof RequestError) return { ...plan, obstacle: refusal.message };
   if (latest.leader === null) return { ...plan, obstacle: 'there is no leader' };
   const requested = withReboots(withMembers(latest, id, etcdMembers), [id], { writer, isForced });
   const step = explainer.reboots(requested, now).get(id);

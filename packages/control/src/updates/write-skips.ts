@@ -3,7 +3,7 @@ import type { ClusterSnapshot, PackageUpdates } from '@muster/core';
 import type { PackageSkipRequest, PackageSkipsBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { WriteContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { changePackageUpdates, installsNoPackages, withFreezeRequest } from './write-packages.ts';
 
 type SkippedVersion = PackageSkipsBody['versions'][number];
@@ -19,7 +19,7 @@ interface Offer extends SkippedVersion {
 /**
  * Leaves the pending versions of source packages out of a group's updates, or allows them again.
  * @throws {NotFoundError} if a package has no pending version, or is not skipped
- * @throws {HttpError} 409 while the pending versions are not known
+ * @throws {RequestError} while the pending versions are not known
  */
 export async function writePackageSkips(
   writer: WriteContext,
@@ -88,8 +88,7 @@ function findVersions(
   const sources = new Set(named.map(({ source }) => source));
   if (sources.size > 0) return offers.filter(({ source }) => sources.has(source));
   if (action === 'skip' && pending === undefined)
-    throw new HttpError(
-      409,
+    throw new RequestError(
       'not-now',
       'the machines are downloading their updates: try again when `musterctl updates` lists them. One command can skip several packages',
     );

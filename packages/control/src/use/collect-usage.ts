@@ -15,7 +15,7 @@ export async function localUsageSample({ meter, clock }: Requester): Promise<Usa
 
 /**
  * Polls machines for the resource counters of their units. Those that fail go into `missing`.
- * @throws {HttpError} 403 on a worker, which may not call other machines
+ * @throws {RequestError} `forbidden` on a worker, which may not call other machines
  */
 export async function collectUsage(
   chosen: readonly UsageSourceMachine[],

@@ -5,7 +5,7 @@ import type { Machine } from '@muster/core';
 import type { UsageBody } from '@muster/protocol';
 import type { BodyOf } from '@muster/protocol/schemas/schema';
 import type { ApiContext } from '../common/context.ts';
-import { HttpError } from '../common/errors.ts';
+import { RequestError } from '../common/errors.ts';
 import { matchesSchema } from '../common/matches-schema.ts';
 import { getFromPeer } from '../common/peers.ts';
 import type { PeerContext } from '../common/peers.ts';
@@ -40,7 +40,7 @@ const failed = (why: string): Gap => ({ code: 'failed', why });
 
 /**
  * Sends a GET request to each machine. Those that fail go into `missing`. Both lists are sorted.
- * @throws {HttpError} 403 on a worker, which may not call other machines
+ * @throws {RequestError} `forbidden` on a worker, which may not call other machines
  */
 export async function pollMachines<M extends PolledMachine, T extends TSchema>(
   chosen: readonly M[],
@@ -76,8 +76,8 @@ async function askInTime<T extends TSchema>(
     if (answer === null) late.abort();
     return answer ?? silent;
   } catch (error) {
-    if (error instanceof HttpError && error.code === 'forbidden') throw error;
-    const cause = error instanceof HttpError ? (error.cause ?? error) : error;
+    if (error instanceof RequestError && error.code === 'forbidden') throw error;
+    const cause = error instanceof RequestError ? (error.cause ?? error) : error;
     return failed(`gives no figures: ${messageOf(cause)}`);
   }
 }

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { backupFormatVersion, packBackup, verifySnapshotStream } from '@muster/cluster-backup';
 import type { BackupManifest, BundleToPack, MissingBundle } from '@muster/cluster-backup';
 import type { BackupStreamFactory } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { messageOf, StoreUnavailableError, version } from '@muster/core';
 import type { ClockAndLog, Log, Revision } from '@muster/core';
 import type { BundleStore, Digest, Manifest } from '@muster/core/files';
@@ -233,7 +233,7 @@ function assertNoneNeeded(missing: readonly MissingBundle[]): void {
   if (first === undefined) return;
   const units = more.length === 0 ? first : `${first} and ${more.length} more`;
   const message = `this server cannot get the files of ${units}: apply or start them again, or ask for files=available`;
-  throw new HttpError(409, 'tree-missing', message);
+  throw new RequestError('tree-missing', message);
 }
 
 /** Yields the bundles lazily, so that only one manifest is in memory at a time. */

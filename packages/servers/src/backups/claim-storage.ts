@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import type { BackupManifest } from '@muster/cluster-backup';
 import type { BackupStorageClaimer } from '@muster/control/common/context';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { messageOf } from '@muster/core';
 import { openRestic, ResticError } from './restic.ts';
 import type { Restic } from './restic.ts';
@@ -53,7 +53,7 @@ export function createStorageClaimer(state: string): BackupStorageClaimer {
 }
 
 function refuse(message: string): never {
-  throw new HttpError(409, 'refused', message);
+  throw new RequestError('refused', message);
 }
 
 /** Older versions of restic have no status for a missing repository, but `init` never replaces one. */

@@ -1,5 +1,5 @@
 import type { EtcdAccessHooks } from '@muster/control/common/cluster-access';
-import { HttpError } from '@muster/control/common/errors';
+import { RequestError } from '@muster/control/common/errors';
 import { ConflictError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
 import type { Membership } from '@muster/host';
@@ -32,7 +32,7 @@ export function createJoinAndRevokeHooks(
       if (typeof actedOn === 'number' && actedOn > before.revision)
         throw new ConflictError(staleServerDataMessage('the server of this token'));
       if (before.departures.get(id) === 'remove') {
-        throw new HttpError(503, 'busy', 'this machine is still being taken out of the cluster');
+        throw new RequestError('busy', 'this machine is still being taken out of the cluster');
       }
       if (before.departures.has(id)) await roster.endDeparture(id);
       if (etcd !== null) {

@@ -1,4 +1,3 @@
-import { HttpError } from '@muster/control/common/errors';
 import { cancelDataOperation, requestDataOperation } from '@muster/control/data/request-operation';
 import { runDataOperations } from '@muster/control/data/run-operations';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
@@ -165,7 +164,7 @@ export class DataSimulation {
     const answer = call.then(
       () => this.#trace.say('user', what),
       (error: unknown) => {
-        if (!(error instanceof HttpError || error instanceof MusterError)) throw error;
+        if (!(error instanceof MusterError)) throw error;
         this.#trace.say('user', `${what} is refused: ${error.message}`);
       },
     );
