@@ -19,6 +19,12 @@ test('musterd starts programs with runProgram and startProgram', () => {
   ]);
 });
 
+// It may use IncomingMessage, which is also the response to its own requests to other machines.
+test('control answers no HTTP requests', () => {
+  const control = productSources.filter(({ packageName }) => packageName === 'control');
+  expect(filesWith(/\b(?:ServerResponse|RequestListener|createServer)\b/, control)).toEqual([]);
+});
+
 test.each(allPackages)(
   'the package $name states its job, in the same words as the architecture page',
   ({ name, directory }) => {

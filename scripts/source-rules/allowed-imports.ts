@@ -1,0 +1,102 @@
+/**
+ * What the code of a package may import. Its tests and `testing` folders may import anything.
+ *
+ * Each list is a text of names with spaces between them. A name stands for exactly that module, so
+ * `systemd/analyze` does not allow `systemd`. A `*` at its end stands for any rest.
+ */
+export interface AllowedImports {
+  /** The packages of muster, without `@muster/`. */
+  readonly packages?: string;
+  readonly libraries?: string;
+  /** The modules of Node, without `node:`, that the package must not import. */
+  readonly forbiddenBuiltins?: string;
+}
+
+const core = 'core core/files core/routes core/recovery core/confinement';
+const io = 'fs* net http* child_process';
+
+export const allowedImports: Readonly<Record<string, AllowedImports>> = {
+  // core is pure. Agent and scheduler act only through its interfaces, so that the simulation can
+  // run them in memory.
+  core: { forbiddenBuiltins: `${io} timers*` },
+  agent: { packages: core, forbiddenBuiltins: io },
+  scheduler: { packages: core, forbiddenBuiltins: io },
+
+  // All other packages reach etcd and D-Bus through these two.
+  registry: { packages: core, libraries: 'etcd3 cockatiel protobufjs/minimal.js' },
+  systemd: { packages: core, libraries: 'dbus-next dbus-next/lib/dbus-buffer.js' },
+
+  // musterctl loads these too, so they import neither the server nor `protocol/schemas/*`.
+  protocol: { packages: core, libraries: '@sinclair/typebox' },
+  trust: { packages: `${core} protocol`, libraries: '@peculiar/x509' },
+  client: { packages: `${core} protocol trust` },
+  files: { packages: core },
+  'cluster-backup': { packages: `${core} files`, libraries: 'age-encryption tar/header' },
+  data: { packages: `${core} agent client protocol systemd` },
+
+  // The rest of musterd. Only daemon imports api: the other packages call control directly.
+  control: {
+    packages: `${core} client data protocol protocol/schemas/* trust`,
+    libraries: '@sinclair/typebox @sinclair/typebox/*',
+  },
+  api: {
+    packages: `${core} client control/* protocol protocol/schemas/* trust`,
+    libraries: '@sinclair/typebox @sinclair/typebox/*',
+  },
+  host: { packages: `${core} control/* registry systemd`, libraries: 'yaml' },
+  telemetry: {
+    packages: `${core} agent control/* host registry scheduler systemd`,
+    libraries: 'pino prom-client',
+  },
+  network: { packages: `${core} client host registry systemd telemetry trust` },
+  provision: {
+    packages: `${core} agent client files host network registry systemd telemetry trust`,
+  },
+  updates: { packages: `${core} agent host registry systemd` },
+  ingress: { packages: `${core} agent client host registry systemd trust` },
+  servers: {
+    packages: `${core} client cluster-backup control/* data host protocol registry systemd telemetry
+      trust`,
+  },
+  alerts: { packages: `${core} client control/* host servers telemetry` },
+  membership: {
+    packages: `${core} agent client cluster-backup files host ingress network protocol provision
+      registry servers systemd telemetry trust`,
+  },
+  daemon: {
+    packages: `${core} agent alerts api client control/* data/machine host ingress membership
+      network provision registry scheduler servers systemd telemetry updates`,
+  },
+
+  // The rest of musterctl, which reaches a cluster only over HTTP. project-files uses neither the
+  // terminal nor the network.
+  'project-files': {
+    packages: 'core core/files',
+    libraries: 'yaml',
+    forbiddenBuiltins: 'net http* tty readline*',
+  },
+  cli: {
+    packages: `${core} client cluster-backup data files project-files project-files/read-compose
+      protocol systemd/analyze trust`,
+    libraries: 'commander diff ignore tar/* yaml',
+  },
+  web: {
+    packages: 'core core/browser protocol',
+    libraries: 'preact preact/hooks',
+    forbiddenBuiltins: '*',
+  },
+
+  // The packages in packages/dev.
+  lab: { packages: 'client protocol' },
+  sim: {
+    packages: `${core} agent control/* core/testing data files ingress protocol provision registry
+      scheduler systemd updates`,
+  },
+  chaos: { packages: `${core} client lab/* protocol sim/*`, libraries: 'cockatiel etcd3' },
+  bench: {
+    packages: `${core} agent client control/* files host lab/* protocol provision registry
+      registry/testing scheduler servers sim/* systemd telemetry trust`,
+  },
+  demo: { packages: 'lab/*' },
+  e2e: { packages: `${core} control/* lab/* protocol scheduler sim/*` },
+};
