@@ -1,5 +1,6 @@
 // lab: 280 s, busy
 // needs: curl deb root:trixie release:58d4c967
+// suite: nightly
 import { testUpgradeFrom } from './upgrade-tests.ts';
 
 jest.setTimeout(300_000);

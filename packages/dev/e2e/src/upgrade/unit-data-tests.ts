@@ -1,0 +1,70 @@
+import { Cluster, sleeper } from '@muster/lab/cluster';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, longLease, testLabName, untilText } from '@muster/lab/lab';
+import { buildOf, currentBuild } from '@muster/lab/releases';
+
+const service = `[Service]
+ExecStart=sleep infinity
+[X-Fleet]
+MinReadySec=0
+`;
+const files = {
+  '/srv/backup.env': 'RESTIC_REPOSITORY=/mnt/shared\nRESTIC_PASSWORD=secret\n',
+  '/srv/shop/muster.yaml': 'project: shop\n',
+  '/srv/shop/shop-worker.service': `${service}OnPartition=stop\n`,
+  '/srv/shop/shop-db.service': `${service}Sticky=yes
+Backup=yearly
+DiskMax=32M
+[Service]
+StateDirectory=db
+`,
+};
+
+/**
+ * Declares tests in which a release runs units with data, and the machine is then upgraded.
+ * @param commit - the commit of the release
+ */
+export function testUnitDataUpgradeFrom(commit: string): void {
+  const lab = new Lab(testLabName(`upd${commit.slice(0, 2)}`));
+  const sh = (command: string): Promise<string> => lab.sh(1, command);
+
+  afterAll(() => lab.down());
+
+  test('backups, disk images and the lease guard of the release go on with the new scripts', async () => {
+    const release = await buildOf(commit, '--deb');
+    await lab.package();
+    const options = { ...longLease, servers: 1, dist: release, binds: [release, currentBuild] };
+    const cluster = await Cluster.up(1, { ...options, system: 'podman', storage: true }, lab);
+    await putFiles(lab, 1, files);
+    await sh('musterctl credential set shop-backup.env </srv/backup.env');
+    await sh('musterctl apply --yes /srv/shop');
+    await sh('echo before >/var/lib/db/note && musterctl data backup shop-db');
+    const invocations = (): Promise<string> =>
+      sh('systemctl show -P InvocationID shop-db shop-worker muster-lease');
+    const before = await invocations();
+    expect(before.match(/\w+/g)).toHaveLength(3);
+
+    await sh(`dpkg --install ${currentBuild}/muster.deb`);
+    await cluster.settled();
+    // When this unit runs, the new agent has looked at all the others.
+    await cluster.launch([sleeper('probe.service', 'OnPartition=stop')]);
+    for (const script of ['/run/muster-data/backup', '$(find /run/muster* -name lease-guard)'])
+      await untilText(() => sh(`head -n 1 ${script} </dev/null`), /shellcheck/);
+
+    expect(await sh('musterctl plan --exit-code /srv/shop >&2; echo $?')).toBe('0');
+    await sh('mountpoint /var/lib/db && echo after >>/var/lib/db/note');
+    await sh('musterctl data backup shop-db');
+    const restic = 'RESTIC_PASSWORD=secret restic --no-cache -r /mnt/shared/shop-db.service';
+    expect(await sh(`${restic} dump latest /var/lib/db/note`)).toBe('before\nafter');
+    // In a series of their own, the snapshots of the release would never expire.
+    const series = (await sh(`${restic} snapshots --json`)).match(/series=\w+/g);
+    expect(series).toEqual([series?.[0], series?.[0]]);
+    expect(await invocations()).toBe(before);
+  });
+
+  test('a snapshot of the release is listed and restored [nightly]', async () => {
+    const [{ id }] = JSON.parse(await sh('musterctl data list shop-db -o json'));
+    await sh(`musterctl data restore --yes --snapshot ${id} shop-db`);
+    expect(await sh('cat /var/lib/db/note')).toBe('before');
+  });
+}
