@@ -5,15 +5,8 @@ import { RequestError } from '@muster/control/common/errors';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers } from '@muster/control/common/peers';
 import type { ApiMetricsObserver } from '@muster/control/common/request-observer';
-import { remoteDataMachines } from '@muster/control/data/machines';
-import { runDataOperations } from '@muster/control/data/run-operations';
-import { storeMergedAssets } from '@muster/control/files/merge-assets';
-import type { AssetMerge } from '@muster/control/files/merge-assets';
-import { undoFailedRevisions } from '@muster/control/projects/atomic-undo';
-import { runUnitCommand } from '@muster/control/runs/run-own-command';
-import type { UnitCommandRequest } from '@muster/control/runs/run-own-command';
 import { linkSignals, StoreUnavailableError } from '@muster/core';
-import type { ClusterView, Log, ExecResult } from '@muster/core';
+import type { Log } from '@muster/core';
 import { lacksMajority, quorumStatusOf } from '@muster/core/recovery';
 import { caFingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
@@ -69,13 +62,6 @@ export interface ApiServer {
    * is for pages of another size.
    */
   setFleetTokenLimit(limit: number): void;
-  /** Runs the command of a loaded unit for this musterd, wherever the unit is. It never rejects. */
-  runOwnCommand(command: UnitCommandRequest): Promise<ExecResult>;
-  /** Carries out `apply --atomic` and the operations on data for a leader, until the signal aborts. It never rejects. */
-  whileLeading(
-    view: Pick<ClusterView, 'snapshot' | 'onChange'>,
-    signal: AbortSignal,
-  ): Promise<void>;
   /**
    * Ends all streams and listeners at once. Other requests still get a response, see
    * `ListenerSet.close`.
@@ -178,15 +164,6 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
         fingerprint = caFingerprintOf(ca);
       }
       return bound;
-    },
-    runOwnCommand: (command) => runUnitCommand(options, command),
-    whileLeading: async (view, signal) => {
-      const mergeAssets = (merges: readonly AssetMerge[]) =>
-        storeMergedAssets({ ...options, signal }, merges, undefined);
-      await Promise.all([
-        undoFailedRevisions({ ...options, mergeAssets }, view, signal),
-        runDataOperations({ ...options, machines: remoteDataMachines(options) }, view, signal),
-      ]);
     },
     setFleetTokenLimit: (limit) => fleet.setTokenLimit(limit),
     close,

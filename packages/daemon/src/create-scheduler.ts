@@ -1,9 +1,7 @@
-import { createCertificateController } from '@muster/ingress';
-import { leadEncryption } from '@muster/network';
 import { Scheduler } from '@muster/scheduler';
-import type { ApiComponents } from './create-api.ts';
-import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
+import { createLeaderLoops } from './leader-loops.ts';
+import type { LeaderServices } from './leader-loops.ts';
 
 /**
  * Returns the TTL of the leader's lease, after which a dead leader is replaced. It grows with the
@@ -14,16 +12,17 @@ function leaderTtlSeconds(machineTtlSeconds: number): number {
   return Math.min(Math.max(3, Math.floor(machineTtlSeconds / 3)), 10);
 }
 
-/** Creates the scheduler. While it leads, it also handles certificates, encryption, alerts and undos. */
+/** Creates the scheduler. While it leads, it also runs the loops of `createLeaderLoops`. */
 export function createScheduler(
   context: DaemonContext,
-  { member, alerts, api }: Pick<ApiComponents, 'member' | 'alerts'> & { readonly api: DaemonApi },
+  services: LeaderServices,
   stopSignal: AbortSignal,
 ): Scheduler {
   const { config, running, registry, metrics, status, clock, log } = context;
-  const certificates = createCertificateController(context, stopSignal);
   const ttlSeconds = leaderTtlSeconds(config.machine.ttlSeconds);
   let placesAll = false;
+  const loops = createLeaderLoops(context, { ...services, placesAll: () => placesAll }, stopSignal);
+
   return new Scheduler({
     campaign: registry.campaign({
       machine: running.machine.id,
@@ -39,21 +38,13 @@ export function createScheduler(
     contact: registry.contact,
     leases: registry.leases,
     members: registry.members,
-    copyTraffic: api.copyTraffic,
-    servers: member?.servers,
+    copyTraffic: services.api.copyTraffic,
+    servers: services.member?.servers,
     clock,
     log: log.child({ component: 'scheduler' }),
     machineTtlMs: config.machine.ttlSeconds * 1000,
     compactMs: config.etcd.compactMs,
-    whileLeading: async (access, signal) => {
-      const leading = { ...access, placesAll: () => placesAll };
-      await Promise.all([
-        certificates.run(access, signal),
-        leadEncryption(context, access.view, signal),
-        alerts.whileLeading(leading, signal),
-        api.server.whileLeading(access.view, signal),
-      ]);
-    },
+    whileLeading: loops.run,
     observer: {
       ...metrics.scheduler,
       planned: (counts) => {
@@ -67,7 +58,7 @@ export function createScheduler(
       leads: (isLeading) => {
         placesAll = false;
         metrics.scheduler.leads(isLeading);
-        member?.setLeading(isLeading);
+        loops.setLeading(isLeading);
         status.isLeading = isLeading;
         status.changed();
       },

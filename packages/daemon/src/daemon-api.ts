@@ -1,9 +1,10 @@
 import { createApiServer, formatListenAddress } from '@muster/api';
 import type { ApiServer, ApiServerOptions, InheritedSocket } from '@muster/api';
+import type { ApiContext } from '@muster/control/common/context';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers, TlsMaterial } from '@muster/control/common/peers';
 import { collectCopyTraffic } from '@muster/control/use/collect-traffic';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClockAndLog, ClusterSnapshot } from '@muster/core';
 import { advertisedApiUrl, isDiskFullError, readApiTls } from '@muster/host';
 import type { Config } from '@muster/host';
 
@@ -25,12 +26,15 @@ export class DaemonApi {
   /** Whether `listen` has skipped unix sockets because their file system was full. */
   lacksSockets = false;
   readonly server: ApiServer;
+  /** The parts of musterd for calls of the control plane that come from no request. */
+  readonly control: ApiContext & ClockAndLog;
   #tls: TlsMaterial | null = null;
 
   constructor(options: DaemonApiOptions) {
     this.#options = options;
     this.peers = (machine, apiUrl) => createPeers(this.#tls, options.access)(machine, apiUrl);
     const outageReason = (): string | null => this.outageReason;
+    this.control = { ...options, peers: this.peers };
     this.server = createApiServer({ ...options, peers: this.peers, outageReason });
   }
 
@@ -63,7 +67,7 @@ export class DaemonApi {
   }
 
   readonly copyTraffic = (snapshot: ClusterSnapshot, signal: AbortSignal) =>
-    collectCopyTraffic(snapshot, { ...this.#options, peers: this.peers }, signal);
+    collectCopyTraffic(snapshot, this.control, signal);
 }
 
 function nullIfNoRoom(error: unknown): null {

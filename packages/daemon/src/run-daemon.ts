@@ -1,52 +1,31 @@
-import { setMaxListeners } from 'node:events';
 import { createAlerts } from '@muster/alerts';
-import { linkSignals, untilAborted } from '@muster/core';
+import { runUnitCommand } from '@muster/control/runs/run-own-command';
 import type { ExecResult } from '@muster/core';
-import { measureDiskImage } from '@muster/data/machine';
 import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
-import type { DetectedMachineInfo, MachineRecordUpdater } from '@muster/host';
+import type { DetectedMachineInfo } from '@muster/host';
 import { createProxyController } from '@muster/ingress';
 import {
   createFirewallController,
   createIsolationController,
   createTunnelController,
 } from '@muster/network';
-import type { IsolationController, TunnelController } from '@muster/network';
-import {
-  createHostsFileController,
-  createBundleService,
-  credentialFetcher,
-} from '@muster/provision';
+import { createBundleService, credentialFetcher } from '@muster/provision';
 import { createExplainer } from '@muster/scheduler';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
 import { createMetrics, createProjectLookup, UsageSampler } from '@muster/telemetry';
-import { wasCutOffByUpdate } from '@muster/updates';
 import { assertJoinedMachineId, createMachineAdmission } from './admission.ts';
-import {
-  checkConfiguredCertificates,
-  logCertificateProblems,
-  checkCertificatesDaily,
-} from './certificate-warnings.ts';
-import { createAgent, createPodman } from './create-agent.ts';
+import { checkConfiguredCertificates, logCertificateProblems } from './certificate-warnings.ts';
+import { createPodman } from './create-agent.ts';
 import { createApi } from './create-api.ts';
-import type { ApiComponents } from './create-api.ts';
-import { createNoteKeeper } from './create-note-keeper.ts';
-import { createOfflineStart, openAssignmentFile } from './create-offline-start.ts';
+import { openAssignmentFile } from './create-offline-start.ts';
 import { createExecRunner } from './create-runner.ts';
-import { createScheduler } from './create-scheduler.ts';
-import { createStatusLine, initialDaemonStatus } from './create-status-line.ts';
+import { initialDaemonStatus } from './create-status-line.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, DaemonOptions } from './daemon-context.ts';
+import { runMachineLoops } from './machine-loops.ts';
+import type { Services } from './machine-loops.ts';
 import { openEtcdRegistry } from './open-store.ts';
-import { handleConfigReloads } from './serve-reloads.ts';
-import { publishMachineChanges, watchMachineProblems } from './watch-machine.ts';
-
-interface Services extends ApiComponents {
-  readonly api: DaemonApi;
-  readonly isolation: IsolationController | null;
-  readonly tunnel: TunnelController | null;
-}
 
 /**
  * Starts all components of musterd, and runs them until the signal aborts. Then it stops
@@ -88,7 +67,7 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
     const features = await readMachineFeatures(config.agent.manager);
     context.running.machine = { ...machine, ...features, apiUrl };
     await services.member?.notices.begin();
-    await runLoops(context, services, signal);
+    await runMachineLoops(context, services, signal);
   } finally {
     await options.reloads.end();
     await services.runner.close();
@@ -126,7 +105,7 @@ function createServices(
     explainer,
     access: member === null ? null : registry.access,
     servers: health.watch,
-    runUnit: (command): Promise<ExecResult> => api.server.runOwnCommand(command),
+    runUnit: (command): Promise<ExecResult> => runUnitCommand(api.control, command),
     metrics,
     clock,
     log: log.child({ component: 'notify' }),
@@ -159,90 +138,4 @@ function createUsageMeters(context: DaemonContext, signal: AbortSignal) {
   const projectsOf = createProjectLookup(registry.units, clock);
   const sampler = new UsageSampler({ manager, units: () => meter.units(), projectsOf, clock, log });
   return { meter, sampler };
-}
-
-/** Alerts about a lost majority if this machine is a server of muster's etcd. */
-async function watchMajority(
-  { config: { membership, state }, admission, registry, env }: DaemonContext,
-  { alerts }: Services,
-  signal: AbortSignal,
-): Promise<void> {
-  if (membership?.role !== 'server' || membership.etcd !== null) return;
-  let revision = 0;
-  registry.identity.onAnswer((latest) => (revision = latest));
-  const server = {
-    machine: membership.machine,
-    state,
-    etcdRevision: () => revision,
-    wasCutOffByUpdate: () => wasCutOffByUpdate(env),
-  };
-  const watching = admission.whileAdmitted((until) => alerts.watchMajority(server, until), signal);
-  // A request to an unresponsive etcd must not delay musterd's stop.
-  await Promise.race([watching, untilAborted(signal)]);
-}
-
-/** Creates agent and scheduler, and runs all loops until the signal aborts or one of them fails. */
-async function runLoops(
-  context: DaemonContext,
-  services: Services,
-  signal: AbortSignal,
-): Promise<void> {
-  const { config, running, registry, metrics, admission, sdNotify, log } = context;
-  const { files, member, meter, api } = services;
-  const fatal = new AbortController();
-  const fail = (error: unknown): void => fatal.abort(error);
-  const stop = linkSignals([signal, fatal.signal]).signal;
-  // Every loop listens to this signal, and Node would warn about more than ten listeners.
-  setMaxListeners(50, stop);
-  const offline = await createOfflineStart(context);
-  const { offlineStart } = offline;
-  const agent = context.hasAgent ? createAgent(context, { ...services, offline, fail }) : null;
-  const scheduler = config.scheduler.enabled ? createScheduler(context, services, stop) : null;
-  metrics.setSources({ registry, agent: agent?.agent ?? null, offlineStart });
-  meter.units = () => agent?.agent.unitNames() ?? [];
-  meter.disks = () =>
-    new Map(
-      [...(agent?.agent.unitData() ?? [])].map(([unit, data]) => [unit, measureDiskImage(data)]),
-    );
-  const statusLine = createStatusLine(context, { api, offlineStart });
-  // A machine without an agent has no record in etcd, so nothing is published there.
-  const updateMachine: MachineRecordUpdater = (changes) => {
-    running.machine = { ...running.machine, ...changes };
-    void agent?.publish(running.machine);
-  };
-  const notes = agent && (await createNoteKeeper(context, updateMachine));
-  const names = createHostsFileController(context, updateMachine);
-  const loops = Promise.all([
-    names.run(stop),
-    services.sampler.run(stop),
-    services.isolation?.run(updateMachine, stop),
-    services.firewall?.run(updateMachine, stop),
-    services.tunnel?.run(updateMachine, stop),
-    files.run(updateMachine, stop),
-    watchMachineProblems(context, { ...services, agent: agent?.agent, updateMachine }, stop),
-    agent?.run(stop),
-    notes?.run(stop),
-    member?.run(offlineStart, stop),
-    watchMajority(context, services, stop),
-    admission.whileAdmitted((admitted) => scheduler?.run(admitted) ?? untilAborted(admitted), stop),
-  ]);
-  // A failure has to stop the other loops at once, even before `loops` is awaited below.
-  loops.catch(fail);
-  try {
-    await sdNotify.ready(statusLine.text());
-    log.info({ machine: running.machine.id, version: running.machine.version }, 'musterd runs');
-    const reloadable = { api, agent, offlineStart, scheduler, names, statusLine };
-    const { publish } = handleConfigReloads(context, reloadable, stop);
-    await Promise.all([
-      loops,
-      checkCertificatesDaily(context, stop),
-      publishMachineChanges(context, { api, publish }, stop),
-    ]);
-    // Otherwise a late reload could send READY=1 to systemd after STOPPING=1.
-    await context.reloads.end();
-    await sdNotify.stopping();
-  } finally {
-    statusLine.close();
-  }
-  if (fatal.signal.aborted) throw fatal.signal.reason;
 }

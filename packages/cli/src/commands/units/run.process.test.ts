@@ -1,8 +1,10 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
+import { createPeers } from '@muster/control/common/peers';
+import { runUnitCommand } from '@muster/control/runs/run-own-command';
 import { until } from '../../../../api/src/testing/process-runner.ts';
-import { m2, simple, useCliCluster } from '../../testing/cli-cluster.ts';
+import { m1, m2, simple, useCliCluster } from '../../testing/cli-cluster.ts';
 
 const cli = useCliCluster();
 
@@ -114,8 +116,15 @@ test('a terminal is raw while the run lasts', async () => {
 
 test("musterd runs a unit's own command with a text", async () => {
   const { signal } = new AbortController();
+  const { cluster, runner } = cli();
+  const context = {
+    units: cluster.units,
+    runner,
+    peers: createPeers(null),
+    self: { machineId: m1 },
+  };
   const run = (unit: string, input: string) =>
-    cli().server.runOwnCommand({ unit, input, timeoutMs: 60_000, signal });
+    runUnitCommand(context, { unit, input, timeoutMs: 60_000, signal });
   expect(await run('web.service', 'alarm')).toMatchObject({ exit: { status: 0 } });
   expect(await run('web.service', 'calm')).toMatchObject({ exit: { status: 1 } });
   expect(await run('none.service', '')).toMatchObject({ type: 'not-started' });

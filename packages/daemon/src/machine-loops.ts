@@ -1,0 +1,118 @@
+import { setMaxListeners } from 'node:events';
+import { linkSignals, untilAborted } from '@muster/core';
+import { measureDiskImage } from '@muster/data/machine';
+import type { MachineRecordUpdater } from '@muster/host';
+import type { IsolationController, TunnelController } from '@muster/network';
+import { createHostsFileController } from '@muster/provision';
+import { wasCutOffByUpdate } from '@muster/updates';
+import { checkCertificatesDaily } from './certificate-warnings.ts';
+import { createAgent } from './create-agent.ts';
+import type { ApiComponents } from './create-api.ts';
+import { createNoteKeeper } from './create-note-keeper.ts';
+import { createOfflineStart } from './create-offline-start.ts';
+import { createScheduler } from './create-scheduler.ts';
+import { createStatusLine } from './create-status-line.ts';
+import type { DaemonApi } from './daemon-api.ts';
+import type { DaemonContext } from './daemon-context.ts';
+import { handleConfigReloads } from './serve-reloads.ts';
+import { publishMachineChanges, watchMachineProblems } from './watch-machine.ts';
+
+export interface Services extends ApiComponents {
+  readonly api: DaemonApi;
+  readonly isolation: IsolationController | null;
+  readonly tunnel: TunnelController | null;
+}
+
+/**
+ * Runs every loop of a machine, until the signal aborts or one of them fails. One of them is the
+ * campaign for leadership, whose winner also runs those of `createLeaderLoops`.
+ */
+export async function runMachineLoops(
+  context: DaemonContext,
+  services: Services,
+  signal: AbortSignal,
+): Promise<void> {
+  const { config, running, registry, metrics, admission, sdNotify, log } = context;
+  const { files, member, meter, api } = services;
+  const fatal = new AbortController();
+  const fail = (error: unknown): void => fatal.abort(error);
+  const stop = linkSignals([signal, fatal.signal]).signal;
+  // Every loop listens to this signal, and Node would warn about more than ten listeners.
+  setMaxListeners(50, stop);
+
+  const offline = await createOfflineStart(context);
+  const { offlineStart } = offline;
+  const agent = context.hasAgent ? createAgent(context, { ...services, offline, fail }) : null;
+  const scheduler = config.scheduler.enabled ? createScheduler(context, services, stop) : null;
+  metrics.setSources({ registry, agent: agent?.agent ?? null, offlineStart });
+  meter.units = () => agent?.agent.unitNames() ?? [];
+  meter.disks = () =>
+    new Map(
+      [...(agent?.agent.unitData() ?? [])].map(([unit, data]) => [unit, measureDiskImage(data)]),
+    );
+
+  const statusLine = createStatusLine(context, { api, offlineStart });
+  // A machine without an agent has no record in etcd, so nothing is published there.
+  const updateMachine: MachineRecordUpdater = (changes) => {
+    running.machine = { ...running.machine, ...changes };
+    void agent?.publish(running.machine);
+  };
+  const notes = agent && (await createNoteKeeper(context, updateMachine));
+  const names = createHostsFileController(context, updateMachine);
+
+  const loops = Promise.all([
+    names.run(stop),
+    services.sampler.run(stop),
+    services.isolation?.run(updateMachine, stop),
+    services.firewall?.run(updateMachine, stop),
+    services.tunnel?.run(updateMachine, stop),
+    files.run(updateMachine, stop),
+    watchMachineProblems(context, { ...services, agent: agent?.agent, updateMachine }, stop),
+    agent?.run(stop),
+    notes?.run(stop),
+    member?.run(offlineStart, stop),
+    watchMajority(context, services, stop),
+    admission.whileAdmitted((admitted) => scheduler?.run(admitted) ?? untilAborted(admitted), stop),
+  ]);
+  // A failure has to stop the other loops at once, even before `loops` is awaited below.
+  loops.catch(fail);
+
+  try {
+    await sdNotify.ready(statusLine.text());
+    log.info({ machine: running.machine.id, version: running.machine.version }, 'musterd runs');
+    const reloadable = { api, agent, offlineStart, scheduler, names, statusLine };
+    const { publish } = handleConfigReloads(context, reloadable, stop);
+    await Promise.all([
+      loops,
+      checkCertificatesDaily(context, stop),
+      publishMachineChanges(context, { api, publish }, stop),
+    ]);
+
+    // Otherwise a late reload could send READY=1 to systemd after STOPPING=1.
+    await context.reloads.end();
+    await sdNotify.stopping();
+  } finally {
+    statusLine.close();
+  }
+  if (fatal.signal.aborted) throw fatal.signal.reason;
+}
+
+/** Alerts about a lost majority if this machine is a server of muster's etcd. */
+async function watchMajority(
+  { config: { membership, state }, admission, registry, env }: DaemonContext,
+  { alerts }: Services,
+  signal: AbortSignal,
+): Promise<void> {
+  if (membership?.role !== 'server' || membership.etcd !== null) return;
+  let revision = 0;
+  registry.identity.onAnswer((latest) => (revision = latest));
+  const server = {
+    machine: membership.machine,
+    state,
+    etcdRevision: () => revision,
+    wasCutOffByUpdate: () => wasCutOffByUpdate(env),
+  };
+  const watching = admission.whileAdmitted((until) => alerts.watchMajority(server, until), signal);
+  // A request to an unresponsive etcd must not delay musterd's stop.
+  await Promise.race([watching, untilAborted(signal)]);
+}
