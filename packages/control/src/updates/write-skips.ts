@@ -77,7 +77,13 @@ function offersOf(snapshot: ClusterSnapshot, updates: PackageUpdates): Offer[] {
   return offers.filter((offer) => /^[\w+.:-]+=[\w+.:~-]+$/.test(keyOf(offer)));
 }
 
-/** Returns the offered versions of a package's source, or else those that are skipped already. */
+/**
+ * Returns the versions that the user means by `name`, which is a binary or a source package.
+ *
+ * Updates are skipped by source package, so the result has every pending version of all packages
+ * that are built from the same source. If none is pending, it has the versions of the source `name`
+ * that are skipped already. That lets the user allow them again, and makes a repeated skip succeed.
+ */
 function findVersions(
   { skipped = [], pending }: PackageUpdates,
   offers: readonly Offer[],

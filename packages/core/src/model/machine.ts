@@ -88,8 +88,8 @@ export interface Machine {
   /** The CPU architecture in systemd's spelling, such as `x86-64`. Absent with an older musterd. */
   readonly architecture?: string | undefined;
   /**
-   * The machine has run out of disk space while it stored a bundle (the files that units bring) as
-   * one of the cluster's bundle replicas. The flag stays until all missing bundles would fit, even
+   * The machine has run out of disk space for bundles, the files that units bring. Only bundle
+   * replicas, which store every bundle, set this. It stays until all missing bundles would fit, even
    * if the machine has stopped being a replica in the meantime.
    */
   readonly lacksRoomForTrees?: true | undefined;
