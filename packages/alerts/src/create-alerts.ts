@@ -1,4 +1,4 @@
-import type { TestWebhookSender } from '@muster/control/common/context';
+import type { SendTestAlert } from '@muster/control/common/context';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { isRecoveringFromUpdate, machineDisplayNames, snapshotOrNull } from '@muster/core';
 import type {
@@ -41,7 +41,7 @@ interface Leading {
 }
 
 export interface AlertsComponent {
-  readonly test: TestWebhookSender;
+  readonly test: SendTestAlert;
   /** Reports the problems, and exports them as a metric, until the signal aborts. Never rejects. */
   whileLeading(access: Leading, signal: AbortSignal): Promise<void>;
   /** Reports a lost majority of etcd from this server, until the signal aborts. Never rejects. */
@@ -65,7 +65,7 @@ export function createAlerts(options: AlertsOptions): AlertsComponent {
       const testSender = createAlertSender({ ...sending, registry: { read: async () => tested } });
       const { hasWebhook, unit, hasHeartbeat } = tested?.settings ?? {};
       const { open } = (await units.cluster()).snapshot().notified ?? emptyAlertState;
-      const calls: Awaited<ReturnType<TestWebhookSender>>[number][] = [];
+      const calls: Awaited<ReturnType<SendTestAlert>>[number][] = [];
       if (hasWebhook || unit) {
         const failure = await testSender.send({ ...emptyAlertState, open }, signal);
         calls.push({ target: hasWebhook ? 'webhook' : 'unit', failure });

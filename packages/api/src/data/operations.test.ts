@@ -2,7 +2,7 @@ import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { ClaimedOperation } from '@muster/control/data/claimed-operation';
 import type { DataOperationContext } from '@muster/control/data/leader-cluster';
-import { LeaderHost } from '@muster/control/data/leader-host';
+import { LeaderDataOperationHost } from '@muster/control/data/leader-host';
 import { destroyUnits } from '@muster/control/units/destroy-units';
 import { recordVersion } from '@muster/core';
 import { ApiFixture, here } from '../testing/fixture.ts';
@@ -124,7 +124,7 @@ test.each([
   const clock = { monotonic: () => now, sleep: async () => {} };
   const context = { clock } as unknown as DataOperationContext;
   const view = await api.cluster.units.cluster();
-  const host = new LeaderHost({ context, view, operation }, true);
+  const host = new LeaderDataOperationHost({ context, view, operation }, true);
   const refusal = new Error('db.service would have no machine');
   expect(await host.shouldRetry(refusal)).toBe(false);
 

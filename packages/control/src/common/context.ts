@@ -87,7 +87,7 @@ export interface LocalEtcdStatusApi {
 }
 
 /** Sends a test message to each target. Returns an empty list if notifications are off. */
-export type TestWebhookSender = (
+export type SendTestAlert = (
   signal: AbortSignal,
   unstored?: Awaited<ReturnType<UnitRegistry['notify']['read']>>,
 ) => Promise<AlertTestResultBody['calls']>;
@@ -147,7 +147,7 @@ export interface ApiContext extends PeerContext {
   /** Absent if muster does not run the etcd of this cluster. */
   readonly backups?: BackupStreamFactory;
   readonly claimBackupStorage?: BackupStorageClaimer;
-  readonly testNotify?: TestWebhookSender;
+  readonly testNotify?: SendTestAlert;
   /** Renders `/metrics`. If absent, that path does not exist. */
   readonly metrics?: PrometheusExporter;
 }

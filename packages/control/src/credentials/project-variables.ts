@@ -17,7 +17,7 @@ import type { ProjectByteBudget, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { retryOnConflict } from '../common/retry.ts';
 import {
-  composeVariablesMessage,
+  describeEnvUnusedByCompose,
   storedVariableUse,
   variableWarnings,
 } from './variable-warnings.ts';
@@ -121,7 +121,7 @@ function assertReadable(
 ): void {
   for (const [name, value] of changes) {
     if (value === null) continue;
-    if (isCompose) throw new RequestError('refused', composeVariablesMessage(project));
+    if (isCompose) throw new RequestError('refused', describeEnvUnusedByCompose(project));
     if (other === undefined || !variableNeedsQuotes(value)) continue;
     const message = `${name} needs systemd's quotes, but ${other} does not read ${variablesSecretOf(project)} with EnvironmentFile= in [Service]: change the unit, or store the whole file with "musterctl credential set"`;
     throw new RequestError('refused', message);

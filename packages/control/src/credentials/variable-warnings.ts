@@ -93,7 +93,7 @@ function variableUseOf(project: string, units: readonly UnitText[]): VariableUse
   };
 }
 
-export function composeVariablesMessage(project: string): string {
+export function describeEnvUnusedByCompose(project: string): string {
   return `${project} is a Compose project, which does not use "musterctl env": change its .env or env_file, and apply it again`;
 }
 
@@ -105,7 +105,7 @@ export async function variableWarnings(
 ): Promise<string[]> {
   const { project } = use;
   if (!use.hasUnits) return [];
-  if (use.isCompose) return [composeVariablesMessage(project)];
+  if (use.isCompose) return [describeEnvUnusedByCompose(project)];
   if (use.readers.length + use.otherReaders.length === 0) {
     return [
       `no unit of ${project} loads its variables: add EnvironmentFile=-/run/credstore/${variablesSecretOf(project)} to [Service], and for a container also PodmanArgs=$${podmanFlagsVariable} to [Container]`,

@@ -44,7 +44,7 @@ export function isStoreError(error: unknown): boolean {
 }
 
 /** Lets the procedure of a move or restore run in the leader, with its state in the record. */
-export class LeaderHost implements DataOperationHost {
+export class LeaderDataOperationHost implements DataOperationHost {
   readonly cluster: DataCluster;
   readonly clock: Clock;
   readonly canceled: AbortSignal;

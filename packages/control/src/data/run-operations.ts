@@ -13,7 +13,7 @@ import { destroyUnits } from '../units/destroy-units.ts';
 import { ClaimedOperation } from './claimed-operation.ts';
 import { destroyHelper } from './leader-cluster.ts';
 import type { DataOperationContext, OperationTask } from './leader-cluster.ts';
-import { isStoreError, leaderHelperName, LeaderHost } from './leader-host.ts';
+import { isStoreError, leaderHelperName, LeaderDataOperationHost } from './leader-host.ts';
 import { clientOperationOf } from './request-operation.ts';
 
 /** The result stays this long for a user whose musterctl has not seen it. */
@@ -70,7 +70,7 @@ export async function runDataOperations(
 async function carryOut(task: OperationTask, isResumed: boolean): Promise<void> {
   const { context, operation } = task;
   const { kind, unit } = operation.record;
-  const host = new LeaderHost(task, isResumed);
+  const host = new LeaderDataOperationHost(task, isResumed);
   const procedure = kind === 'move' ? new DataMove(host) : new DataRestore(host);
   try {
     await operation.save({});
