@@ -1,8 +1,6 @@
-import * as Type from '@sinclair/typebox';
 import type { ApiContext, PrometheusExporter } from '@muster/control/common/context';
 import { recordVersion } from '@muster/core';
 import type { VersionBody } from '@muster/protocol';
-import { versionResponse } from '@muster/protocol/schemas/cluster-responses';
 import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';
 import { backupStorageOperations } from './backups/storage-operations.ts';
@@ -14,7 +12,7 @@ import { encryptionOperations } from './encryption/operations.ts';
 import { eventOperations } from './events/operations.ts';
 import { fileOperations } from './files/operations.ts';
 import { firewallOperations } from './firewall/operations.ts';
-import { sendJson } from './http/exchange.ts';
+import { alreadySent, sendJson } from './http/exchange.ts';
 import type { HttpExchange } from './http/exchange.ts';
 import type { ApiRoute } from './http/router.ts';
 import { systemdQueryOperations } from './inspect/operations.ts';
@@ -37,17 +35,16 @@ import { timerOperations } from './timers/operations.ts';
 import { unitOperations } from './units/operations.ts';
 import { osUpdateOperations } from './updates/operations.ts';
 import { usageOperations } from './use/operations.ts';
+import { defineOperations } from './v1/define-operations.ts';
 import { buildOpenApi, mapEntries } from './v1/openapi.ts';
 import type { OperationsByPath } from './v1/openapi.ts';
 
-/** All routes of /v1 with their methods. The first route that matches a path counts. */
-export const apiOperations: OperationsByPath = {
+const selfDescriptionOperations = defineOperations({
   '/v1/version': {
     GET: {
       roles: ['reader', 'worker', 'server'],
       summary:
         "Returns the version and state of this musterd, and the caller's role. It works without etcd.",
-      responses: { 200: versionResponse },
       isLocal: true,
       handle: ({ caller: { role, project } }, { self, standing }): VersionBody => ({
         version: self.version,
@@ -64,11 +61,15 @@ export const apiOperations: OperationsByPath = {
     GET: {
       roles: ['reader', 'worker', 'server'],
       summary: 'Returns the OpenAPI document.',
-      responses: { 200: Type.Object({}, { additionalProperties: true }) },
       isLocal: true,
-      handle: (_, { self }) => buildOpenApi(apiOperations, self.version),
+      handle: (_, { self }): object => buildOpenApi(apiOperations, self.version),
     },
   },
+});
+
+/** All routes of /v1 with their methods. The first route that matches a path counts. */
+export const apiOperations: OperationsByPath = {
+  ...selfDescriptionOperations,
   ...accessOperations,
   ...clusterOperations,
   ...firewallOperations,
@@ -108,7 +109,8 @@ export function createApiRoutes(context: ApiContext): readonly ApiRoute[] {
     path,
     methods: mapEntries(operations, ({ handle, responses }) => async (exchange: HttpExchange) => {
       const body = await handle(exchange, context);
-      if (body !== undefined) sendJson(exchange.res, Number(Object.keys(responses)[0]), body);
+      if (body === undefined || body === alreadySent) return;
+      sendJson(exchange.res, Number(Object.keys(responses)[0]), body);
     }),
   }));
   return context.metrics === undefined ? routes : [...routes, metricsRoute(context.metrics)];

@@ -15,20 +15,21 @@ import { addAuditFields } from '../http/audit.ts';
 import { requestOrigin } from '../http/caller.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { validateBody, readValidJson } from '../v1/check-body.ts';
-import type { Operation, OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
+import type { Handler } from '../v1/define-operations.ts';
 import { findToken, handleCertificateRenewal, handleJoin, JoinRateLimiter } from './join.ts';
 
 const joinLimiter = perServer(({ clock }) => new JoinRateLimiter(clock));
 
-type Action = (
+type Action<Body> = (
   exchange: HttpExchange,
   access: ClusterAuthServices,
   origin: RequesterAndTime,
   context: ApiContext,
-) => Promise<object>;
+) => Promise<Body>;
 
 /** Returns a handler that only a server of a cluster with a CA carries out. */
-function onServer(action: Action): Operation['handle'] {
+function onServer<Body>(action: Action<Body>): Handler<Promise<Body>> {
   return (exchange, context) => {
     const at = context.clock.now();
     const origin = { ...requestOrigin(exchange.req, context.self.hostname, at), at };
@@ -38,13 +39,11 @@ function onServer(action: Action): Operation['handle'] {
 
 const errors = ['no-authority', 'conflict', 'store-full'] as const;
 
-export const accessOperations: OperationsByPath = {
+export const accessOperations = defineOperations({
   '/v1/join': {
     POST: {
       summary: 'Exchanges a token for certificates.',
       roles: 'anybody',
-      body: schemas.joinRequest,
-      responses: { 200: schemas.issuedCertificatesResponse },
       errors: [...errors, 'clock-skew', 'machine-present', 'too-many-attempts'],
       handle: onServer((exchange, access, _, context) =>
         handleJoin(exchange, { ...context, access, limits: joinLimiter(context) }),
@@ -55,8 +54,6 @@ export const accessOperations: OperationsByPath = {
     POST: {
       summary: 'Returns the role of a token, so that a worker knows whether to become a server.',
       roles: ['worker', 'server'],
-      body: schemas.tokenRoleRequest,
-      responses: { 200: schemas.tokenRoleResponse },
       errors: ['no-authority', 'too-many-attempts'],
       handle: onServer(async (exchange, access, _, context) => {
         const { secret } = await readValidJson(exchange, schemas.tokenRoleRequest);
@@ -71,7 +68,6 @@ export const accessOperations: OperationsByPath = {
     POST: {
       summary: "Renews the caller's certificates for the same key, even if they are not valid yet.",
       roles: ['reader', 'worker', 'server'],
-      responses: { 200: schemas.issuedCertificatesResponse },
       errors,
       handle: onServer(handleCertificateRenewal),
     },
@@ -79,7 +75,6 @@ export const accessOperations: OperationsByPath = {
   '/v1/tokens': {
     GET: {
       summary: 'Lists the valid tokens, without their secrets.',
-      responses: { 200: schemas.tokensResponse },
       errors: ['no-authority'],
       handle: onServer(async (_, { registry }, { at }) => {
         const valid = (await registry.tokens()).filter(({ expiresAt }) => expiresAt > at);
@@ -88,8 +83,6 @@ export const accessOperations: OperationsByPath = {
     },
     POST: {
       summary: 'Creates a token.',
-      body: schemas.createTokenRequest,
-      responses: { 201: schemas.newTokenResponse },
       errors,
       handle: onServer(postToken),
     },
@@ -97,7 +90,6 @@ export const accessOperations: OperationsByPath = {
   '/v1/tokens/{token}': {
     DELETE: {
       summary: 'Revokes a token. Certificates that were issued for it stay valid.',
-      responses: { 200: schemas.tokenInfoResponse },
       errors: ['no-authority', 'not-found'],
       handle: onServer(deleteToken),
     },
@@ -105,7 +97,6 @@ export const accessOperations: OperationsByPath = {
   '/v1/certificates': {
     GET: {
       summary: 'Lists the holders of certificates.',
-      responses: { 200: schemas.identitiesResponse },
       errors: ['no-authority'],
       handle: onServer(async (_, { registry }, { at }) => ({
         certificates: (await registry.holders()).map((holder) => renderHolder(holder, at)),
@@ -115,7 +106,6 @@ export const accessOperations: OperationsByPath = {
   '/v1/certificates/{holder}': {
     DELETE: {
       summary: 'Revokes all certificates and tokens of a name or machine ID.',
-      responses: { 200: schemas.identityResponse },
       errors: [...errors, 'not-found'],
       handle: onServer(async ({ params }, access, origin, { self }) => {
         const name = validateBody(schemas.identityName, params['holder'], 'the holder');
@@ -132,7 +122,7 @@ export const accessOperations: OperationsByPath = {
       }),
     },
   },
-};
+});
 
 function accessOfServer(access?: ClusterAuthServices): ClusterAuthServices {
   if (access?.role === 'server') return access;

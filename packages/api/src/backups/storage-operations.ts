@@ -6,28 +6,22 @@ import { ConflictError, InvalidInputError } from '@muster/core';
 import type { ClusterSnapshot, Revision, UnitRegistry } from '@muster/core';
 import { backupPauseOf } from '@muster/core/recovery';
 import type { BackupStorageBody } from '@muster/protocol';
-import {
-  backupStorageRequest,
-  backupStorageResponse,
-} from '@muster/protocol/schemas/backup-schemas';
+import { backupStorageRequest } from '@muster/protocol/schemas/backup-schemas';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readSecretBody } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
 const maxBodyBytes = 64 * 1024;
 
-export const backupStorageOperations: OperationsByPath = {
+export const backupStorageOperations = defineOperations({
   '/v1/backup-storage': {
     GET: snapshotGetOperation(
       'Returns the location of the backup storage, and the state of the backups of the cluster.',
-      backupStorageResponse,
       render,
     ),
     PUT: {
       summary: 'Tests and sets the backup storage, and asks the leader for a backup.',
-      body: backupStorageRequest,
-      responses: { 200: backupStorageResponse },
       errors: ['conflict', 'older-version', 'own-etcd', 'refused', 'store-full'],
       handle: async (exchange, context) => {
         const { origin } = writeContextOf(exchange, context);
@@ -47,7 +41,6 @@ export const backupStorageOperations: OperationsByPath = {
     DELETE: {
       changesUnits: true,
       summary: 'Ends the backups to the storage, and removes its keys. The snapshots stay.',
-      responses: { 200: backupStorageResponse },
       errors: ['conflict'],
       handle: async (_, context) =>
         finishWrite(context, await context.units.backupStorage.remove()),
@@ -56,12 +49,11 @@ export const backupStorageOperations: OperationsByPath = {
   '/v1/backup-storage/run': {
     POST: {
       summary: 'Asks the leader to back up the cluster now, and to verify all of its repository.',
-      responses: { 200: backupStorageResponse },
       errors: ['conflict', 'store-full'],
       handle: async (_, context) => finishWrite(context, await requestBackup(context.units)),
     },
   },
-};
+});
 
 function requestBackup({ backupStorage }: UnitRegistry): Promise<Revision | null> {
   return retryOnConflict(async () => {

@@ -6,37 +6,30 @@ import { renderCluster, renderRebalance } from '@muster/control/render/render';
 import { renderRollingUpdates } from '@muster/control/render/rolling-updates';
 import { manualPage, StoreUnavailableError } from '@muster/core';
 import { quorumStatusOf, lacksMajority, describeQuorum } from '@muster/core/recovery';
-import * as schemas from '@muster/protocol/schemas/cluster-responses';
-import {
-  schedulerPolicyPatch,
-  schedulerPolicyResponse,
-} from '@muster/protocol/schemas/policy-schemas';
+import { schedulerPolicyPatch } from '@muster/protocol/schemas/policy-schemas';
 import * as requests from '@muster/protocol/schemas/requests';
 import { sendJson } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { sendSnapshotBody, snapshotGetOperation, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
-export const clusterOperations: OperationsByPath = {
+export const clusterOperations = defineOperations({
   '/v1/cluster': {
     GET: {
       ...snapshotRead,
       summary: 'Returns the leader, counts and settings of the cluster.',
-      responses: { 200: schemas.clusterResponse },
       handle: async (exchange, context) => {
         const { explainer, clock } = context;
         await untilClusterIsRead(context);
         const snapshot = await snapshotForRequest(exchange, context);
         const rolling = renderRollingUpdates(snapshot, explainer, clock.monotonic());
-        await sendSnapshotBody(exchange, context, { ...renderCluster(snapshot), ...rolling });
+        return sendSnapshotBody(exchange, context, { ...renderCluster(snapshot), ...rolling });
       },
     },
     PATCH: {
       summary: 'Changes the given settings of the cluster.',
-      body: schedulerPolicyPatch,
-      responses: { 200: schedulerPolicyResponse },
       errors: ['conflict', 'older-version', 'own-etcd', 'store-full'],
       handle: async (exchange, context) => {
         const patch = await readValidJson(exchange, schedulerPolicyPatch);
@@ -49,43 +42,38 @@ export const clusterOperations: OperationsByPath = {
     },
   },
   '/v1/rebalance': {
-    GET: snapshotGetOperation(
-      'Returns the rebalance that is in progress or has failed.',
-      schemas.rebalanceStatusResponse,
-      (s) => ({ revision: s.revision, rebalance: renderRebalance(s) }),
-    ),
+    GET: snapshotGetOperation('Returns the rebalance that is in progress or has failed.', (s) => ({
+      revision: s.revision,
+      rebalance: renderRebalance(s),
+    })),
     POST: {
       changesUnits: true,
       summary: 'Starts a rebalance (202).',
       description:
         'The leader makes the moves of `/v1/rebalance/plan` in order. To follow them, repeat `GET /v1/rebalance` with `newerThan` until `rebalance` is null. A failed rebalance stays until it is deleted or another one starts.',
-      body: requests.rebalanceRequest,
-      responses: { 200: schemas.rebalanceBegunResponse, 202: schemas.rebalanceBegunResponse },
       errors: ['conflict', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const request = await readValidJson(exchange, requests.rebalanceRequest);
         const body = await beginRebalance(writeContextOf(exchange, context), request);
-        sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
+        return sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },
     },
     DELETE: {
       summary: 'Stops a rebalance after its current moves (202), or removes a failed one.',
-      responses: { 200: schemas.rebalanceStoppedResponse, 202: schemas.rebalanceStoppedResponse },
       errors: ['conflict', 'store-full'],
       handle: async (exchange, context) => {
         const body = await stopRebalance(writeContextOf(exchange, context));
-        sendJson(exchange.res, body.result === 'ending' ? 202 : 200, body);
+        return sendJson(exchange.res, body.result === 'ending' ? 202 : 200, body);
       },
     },
   },
   '/v1/rebalance/plan': {
     GET: snapshotGetOperation(
       'Lists the moves that a rebalance would make now.',
-      schemas.rebalancePlanResponse,
       (s, _, { explainer }) => ({ revision: s.revision, ...explainer.rebalance(s) }),
     ),
   },
-};
+});
 
 /** If etcd has not been read within this time, the servers are polled to find out why. */
 const quorumCheckDelayMs = 1000;

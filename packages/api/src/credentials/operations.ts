@@ -22,18 +22,16 @@ import { InvalidInputError, maxCredentialBytes } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { isProxyCredential } from '@muster/core/routes';
 import * as schemas from '@muster/protocol/schemas/discovery-schemas';
-import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readSecretBody, readValidJson, validateBody } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
-export const credentialOperations: OperationsByPath = {
+export const credentialOperations = defineOperations({
   '/v1/credentials': {
     GET: snapshotGetOperation(
       'Lists the secrets and their units, without values.',
-      schemas.credentialsListResponse,
       renderCredentials,
     ),
   },
@@ -42,15 +40,12 @@ export const credentialOperations: OperationsByPath = {
       roles: ['worker', 'server'],
       isForMachines: true,
       summary: 'Returns the value to a machine with a unit that uses it. Admins cannot read it.',
-      responses: { 200: schemas.credentialValueResponse },
       errors: ['conflict', 'not-found'],
       handle: (exchange, { units }) => getValue(exchange, units),
     },
     PUT: {
       deployers: 'credential',
       summary: 'Stores a secret. If the value is new, the leader restarts the units that use it.',
-      body: schemas.setCredentialRequest,
-      responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'older-version', 'refused', 'restore-held', 'store-full'],
       handle: async (exchange, context) => {
         const { clock, units } = context;
@@ -68,7 +63,6 @@ export const credentialOperations: OperationsByPath = {
       changesUnits: true,
       deployers: 'credential',
       summary: 'Removes a secret that no unit uses.',
-      responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'in-use', 'not-found'],
       handle: (exchange, { units }) => removeCredential(units, nameIn(exchange)),
     },
@@ -78,8 +72,6 @@ export const credentialOperations: OperationsByPath = {
       changesUnits: true,
       deployers: 'credential',
       summary: 'Swaps the current and the previous value, and restarts the units that use it.',
-      body: schemas.undoCredentialRequest,
-      responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'not-found', 'refused', 'store-full'],
       handle: async (exchange, context) => {
         const { origin } = writeContextOf(exchange, context);
@@ -93,7 +85,6 @@ export const credentialOperations: OperationsByPath = {
     DELETE: {
       deployers: 'credential',
       summary: 'Removes the previous value, so that it cannot be restored.',
-      responses: { 200: schemas.credentialWrittenResponse },
       errors: ['conflict', 'not-found', 'store-full'],
       handle: async (exchange, context) => {
         return discardPreviousCredential(context.units, await ownName(exchange, context));
@@ -103,7 +94,6 @@ export const credentialOperations: OperationsByPath = {
   '/v1/credentials/{credential}/restarts': {
     GET: snapshotGetOperation(
       'Returns the progress of the restarts for the latest value.',
-      schemas.credentialRestartsResponse,
       (snapshot, exchange, { explainer, clock }) => {
         const credential = snapshot.credentials.get(nameIn(exchange));
         if (credential === undefined) throw credentialNotSetError(nameIn(exchange));
@@ -115,14 +105,14 @@ export const credentialOperations: OperationsByPath = {
       ['not-found'],
     ),
   },
-};
+});
 
 function nameIn({ params }: HttpExchange): string {
   return validateBody(schemas.credentialName, params['credential'], 'the text');
 }
 
 /** Sends a value to a machine. Only machines may call this, so `caller.name` is a machine id. */
-async function getValue(exchange: HttpExchange, registry: UnitRegistry): Promise<void> {
+async function getValue(exchange: HttpExchange, registry: UnitRegistry) {
   const { res, caller } = exchange;
   const name = nameIn(exchange);
   const assertNamed = (snapshot: ClusterSnapshot): void => {
@@ -140,7 +130,7 @@ async function getValue(exchange: HttpExchange, registry: UnitRegistry): Promise
   // Check again with a current view: the value may have been set after the unit left the machine.
   assertNamed(await view.atLeast(revision, viewCatchUpTimeoutMs));
   res.setHeader('Cache-Control', 'no-store');
-  sendJson(res, 200, { revision, value: stored.value.toString('base64') });
+  return { revision, value: stored.value.toString('base64') };
 }
 
 async function readValue(

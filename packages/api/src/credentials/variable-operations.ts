@@ -7,15 +7,14 @@ import * as schemas from '@muster/protocol/schemas/variable-schemas';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { readSecretBody } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { projectInPath } from '../v1/read-request.ts';
 
-export const variableOperations: OperationsByPath = {
+export const variableOperations = defineOperations({
   '/v1/projects/{project}/variables': {
     GET: {
       deployers: 'project',
       summary: 'Lists the names of the variables in the secret `PROJECT-env`.',
-      responses: { 200: schemas.variablesResponse },
       errors: ['conflict', 'not-found'],
       handle: async (exchange, { units, access }) => {
         if (access?.role === 'worker') throw new RequestError('forbidden', serversOnlyMessage);
@@ -25,8 +24,6 @@ export const variableOperations: OperationsByPath = {
     PATCH: {
       deployers: 'project',
       summary: 'Merges variables into the secret `PROJECT-env`, also before the project exists.',
-      body: schemas.variablesPatchRequest,
-      responses: { 200: schemas.variablesWrittenResponse },
       errors: ['conflict', 'not-found', 'older-version', 'refused', 'restore-held', 'store-full'],
       handle: async (exchange, context) => {
         const patch = await readPatch(exchange);
@@ -40,7 +37,7 @@ export const variableOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 async function readPatch(exchange: HttpExchange): Promise<VariablesPatch> {
   const patch = await readSecretBody(

@@ -18,27 +18,21 @@ import {
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
 import type { DataBackupsBody, DataOperationBody } from '@muster/protocol';
 import {
-  dataBackupsResponse,
   dataOperationCancelQuery,
   dataOperationRequest,
-  dataOperationsResponse,
-  dataOperationStoredResponse,
-  dataRestorePlanResponse,
   dataRestoreQuery,
 } from '@muster/protocol/schemas/data-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson, validateQuery } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { unitNameInPath } from '../v1/read-request.ts';
 
-export const dataOperations: OperationsByPath = {
+export const dataOperations = defineOperations({
   '/v1/data-backups': {
-    GET: snapshotGetOperation(
-      'Lists the units with `Backup=`.',
-      dataBackupsResponse,
-      (snapshot, _, context) => renderBackups(snapshot, context.clock.now()),
+    GET: snapshotGetOperation('Lists the units with `Backup=`.', (snapshot, _, context) =>
+      renderBackups(snapshot, context.clock.now()),
     ),
   },
   '/v1/units/{name}/data-restore-plan': {
@@ -46,7 +40,6 @@ export const dataOperations: OperationsByPath = {
       summary:
         'Returns the machine and the units for `musterctl data restore`, or why it cannot work.',
       query: dataRestoreQuery,
-      responses: { 200: dataRestorePlanResponse },
       errors: ['not-found', 'not-now', 'older-version'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
@@ -61,7 +54,6 @@ export const dataOperations: OperationsByPath = {
     GET: {
       ...snapshotGetOperation(
         'Lists the latest move with data or restore of each unit, until a week after its end.',
-        dataOperationsResponse,
         (snapshot) => ({
           revision: snapshot.revision,
           operations: [...snapshot.dataOperations.values()].map(renderOperation),
@@ -77,8 +69,6 @@ export const dataOperations: OperationsByPath = {
       summary: 'Asks the leader to move a unit with its data, or to restore its data.',
       description:
         'If the same operation is under way, it is returned. One that has failed halfway is continued.',
-      body: dataOperationRequest,
-      responses: { 200: dataOperationStoredResponse },
       errors: [
         'conflict',
         'machine-unreachable',
@@ -99,7 +89,6 @@ export const dataOperations: OperationsByPath = {
     DELETE: {
       summary: 'Asks the leader to undo a move with data or a restore, unless it is too late.',
       query: dataOperationCancelQuery,
-      responses: { 200: dataOperationStoredResponse },
       errors: ['conflict', 'not-found', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
@@ -111,7 +100,7 @@ export const dataOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 function renderOperation(operation: DataOperation): DataOperationBody {
   const { unit, kind, requestedAt, origin, to, phase, units, launched, oldData } = operation;

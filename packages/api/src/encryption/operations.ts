@@ -12,23 +12,20 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, Identity, Machine } from '@muster/core';
 import type { EncryptionBody } from '@muster/protocol';
-import { encryptionPatch, encryptionResponse } from '@muster/protocol/schemas/encryption-schemas';
+import { encryptionPatch } from '@muster/protocol/schemas/encryption-schemas';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
-export const encryptionOperations: OperationsByPath = {
+export const encryptionOperations = defineOperations({
   '/v1/encryption': {
     GET: snapshotGetOperation(
       'Returns whether the traffic between machines is encrypted, and the progress of a switch.',
-      encryptionResponse,
       renderEncryption,
     ),
     PATCH: {
       summary: 'Begins to turn encryption on or off. The leader completes that, or refuses it.',
-      body: encryptionPatch,
-      responses: { 200: encryptionResponse },
       errors: ['conflict', 'older-version', 'no-authority', 'store-full'],
       handle: async (exchange, context) => {
         const { isOn } = await readValidJson(exchange, encryptionPatch);
@@ -41,7 +38,7 @@ export const encryptionOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 function renderEncryption(snapshot: ClusterSnapshot): EncryptionBody {
   const { isOn = null, stage = 'off', origin = null, refusal = [] } = snapshot.encryption ?? {};

@@ -6,12 +6,12 @@ import { compileGlob, HistoryCompactedError, InvalidInputError, MusterError } fr
 import type { ChangeBatch, Clock, HistoryQuery } from '@muster/core';
 import { eventTypes, formatSse, sseKeepAlive, sseRetry } from '@muster/protocol';
 import type { EventBody, EventsEnd, EventsError, EventType } from '@muster/protocol';
-import { eventResponse, eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
+import { eventsHeaders, eventsQuery } from '@muster/protocol/schemas/event-schemas';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { endStreamOnClientClose, writeStreamHeaders } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { validateMachineId } from '../v1/read-request.ts';
 import { formatEventCursor, parseEventCursor } from './cursor.ts';
 import type { EventCursor } from './cursor.ts';
@@ -22,20 +22,18 @@ const streams = perServer(() => new StreamLimit(100, 'streams of events'));
 const keepAliveMs = 15_000;
 const retryMs = 1000;
 
-export const eventOperations: OperationsByPath = {
+export const eventOperations = defineOperations({
   '/v1/events': {
     GET: {
       roles: ['reader'],
       summary: 'Streams past and future events.',
       query: eventsQuery,
       headers: eventsHeaders,
-      responses: { 200: eventResponse },
-      contentType: 'text/event-stream; charset=utf-8',
       errors: ['compacted', 'too-many-streams'],
       handle: serve,
     },
   },
-};
+});
 
 async function streamEvents(
   exchange: HttpExchange,

@@ -20,6 +20,7 @@ import {
 import { NotFoundError, getOrCreate } from '@muster/core';
 import { selectedFiles, buildSelection, bundleLimits } from '@muster/core/files';
 import type { Digest, Manifest, ServedBundles } from '@muster/core/files';
+import type { BundleStoredBody } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/bundle-schemas';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import { addAuditFields } from '../http/audit.ts';
@@ -27,10 +28,11 @@ import type { Caller } from '../http/caller.ts';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import { binaryContentType, BinaryTransfer } from '../http/transfer.ts';
+import { BinaryTransfer } from '../http/transfer.ts';
 import { snapshotGetHandler } from '../lists/list-handlers.ts';
 import { validateBody, validateQuery } from '../v1/check-body.ts';
-import type { Operation, OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
+import type { Handler } from '../v1/define-operations.ts';
 
 /** One request about the content of a bundle. */
 interface BundleRequest extends ApiContext {
@@ -48,7 +50,9 @@ const maxCountedBytes = 16 * 1024 ** 2;
 
 const streamsOf = perServer(() => new FileStreams());
 
-function transferring(answer: (request: BundleRequest) => Promise<void>): Operation['handle'] {
+function transferring<Result>(
+  answer: (request: BundleRequest) => Promise<Result>,
+): Handler<Promise<Result>> {
   return (exchange, context) =>
     BinaryTransfer.run(exchange, context.clock, (transfer) => {
       const { caller, query, signal } = exchange;
@@ -64,14 +68,13 @@ function transferring(answer: (request: BundleRequest) => Promise<void>): Operat
 const machines = ['worker', 'server'] as const;
 const passedOn = ['machine-unreachable', 'no-keeper'] as const;
 
-export const fileOperations: OperationsByPath = {
+export const fileOperations = defineOperations({
   '/v1/trees': {
     GET: {
       roles: machines,
       deployers: 'caller',
       summary: 'Lists the file bundles, their replicas and the units that use them.',
       query: listFreshnessQuery,
-      responses: { 200: schemas.bundlesResponse },
       handle: snapshotGetHandler((snapshot, { caller: { project } }) =>
         project === undefined ? renderBundles(snapshot) : renderProjectBundles(snapshot, project),
       ),
@@ -82,7 +85,6 @@ export const fileOperations: OperationsByPath = {
       roles: machines,
       summary: 'Returns one file bundle, and the machines that have it.',
       query: listFreshnessQuery,
-      responses: { 200: schemas.bundleResponse },
       errors: ['not-found'],
       handle: snapshotGetHandler((snapshot, exchange) =>
         renderBundle(snapshot, readDigest(exchange)),
@@ -96,9 +98,6 @@ export const fileOperations: OperationsByPath = {
       description:
         'The response comes when two keepers have the bundle, or the only reachable one. If all others are full or their musterd is stopped, one is enough after 15 s, and `warnings` says so. An upload can be repeated after any failure, and also repairs a lost bundle. After `files-few-copies`, the keepers keep trying, and the next upload sends no file again. To continue with one replica, stop musterd on the keepers that do not fetch. Start it again after the upload, or their units move after `agent.away`. A server calls this only to forward an upload.',
       query: schemas.bundleUploadQuery,
-      body: schemas.bundleUploadStream,
-      bodyType: binaryContentType,
-      responses: { 200: schemas.bundleStoredResponse },
       errors: [
         ...passedOn,
         'conflict',
@@ -118,8 +117,6 @@ export const fileOperations: OperationsByPath = {
       deployers: 'tree',
       summary: 'Returns the manifest of a file bundle.',
       query: schemas.localBundleQuery,
-      contentType: binaryContentType,
-      responses: { 200: schemas.gzippedManifestBody },
       errors: ['machine-unreachable', 'not-found'],
       handle: transferring(sendManifest),
     },
@@ -131,10 +128,6 @@ export const fileOperations: OperationsByPath = {
       deployers: 'caller',
       summary: 'Selects the files of a manifest that an upload must include. Nothing is stored.',
       query: schemas.localBundleQuery,
-      body: schemas.gzippedManifestBody,
-      bodyType: binaryContentType,
-      contentType: binaryContentType,
-      responses: { 200: schemas.fileSelectionBitmap },
       errors: passedOn,
       handle: transferring(sendMissing),
     },
@@ -148,23 +141,19 @@ export const fileOperations: OperationsByPath = {
       description:
         'A machine sends four streams at a time to workers, at most three of them to the same one, and four to all other callers. Further requests fail with `busy`.',
       query: schemas.localBundleQuery,
-      body: schemas.fileSelectionBitmap,
-      bodyType: binaryContentType,
-      contentType: binaryContentType,
-      responses: { 200: schemas.bundleContentStream },
       errors: ['files-mismatch', 'machine-unreachable', 'not-found'],
       handle: transferring((request) =>
         request.streams.admit(request.exchange.caller, () => sendFiles(request)),
       ),
     },
   },
-};
+});
 
 function readDigest({ params }: HttpExchange): Digest {
   return validateBody(schemas.bundleDigest, params['digest'], 'the digest');
 }
 
-async function putBundle(request: BundleRequest): Promise<void> {
+async function putBundle(request: BundleRequest) {
   const { exchange, transfer, digest, signal, self } = request;
   const keys = validateQuery(schemas.bundleUploadQuery, exchange.query).downloads?.split(',') ?? [];
   const downloads = scopeDownloadKeysToProject(exchange.caller.project, keys);
@@ -187,7 +176,7 @@ async function putBundle(request: BundleRequest): Promise<void> {
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
   const here = (store: ServedBundles) =>
     storeAndReplicateBundle(request, store, { manifest, files, downloads });
-  const question: BundleOperation<object> = {
+  const question: BundleOperation<BundleStoredBody> = {
     here,
     there: (client) => client.putBundle(manifest, files, { downloads, signal }),
     canRepeat: () => isUnread,
@@ -195,7 +184,7 @@ async function putBundle(request: BundleRequest): Promise<void> {
   const stored = await (bundleReplicas === null
     ? here(ownStore(request))
     : tryMachinesInOrder(request, bundleReplicas, question, noBundleReplicaError(null)));
-  sendJson(exchange.res, 200, stored);
+  return sendJson(exchange.res, 200, stored);
 }
 
 async function sendMissing(request: BundleRequest): Promise<void> {

@@ -6,23 +6,20 @@ import { renderFirewall } from '@muster/control/firewall/render-firewall';
 import { clusterSettings, InvalidInputError } from '@muster/core';
 import { isIpNetwork } from '@muster/core/routes';
 import type { FirewallBody, FirewallPatch } from '@muster/protocol';
-import { firewallPatch, firewallResponse } from '@muster/protocol/schemas/firewall-schemas';
+import { firewallPatch } from '@muster/protocol/schemas/firewall-schemas';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
-export const firewallOperations: OperationsByPath = {
+export const firewallOperations = defineOperations({
   '/v1/firewall': {
     GET: snapshotGetOperation(
       'Returns the settings of the firewall, the ports of units, and the state of each machine.',
-      firewallResponse,
       renderFirewall,
     ),
     PATCH: {
       summary: 'Changes the given settings of the firewall. The machines follow within seconds.',
-      body: firewallPatch,
-      responses: { 200: firewallResponse },
       errors: ['conflict', 'older-version', 'no-authority', 'store-full'],
       handle: async (exchange, context) => {
         const patch = await readValidJson(exchange, firewallPatch);
@@ -34,7 +31,7 @@ export const firewallOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 async function writeFirewall(writer: WriteContext, patch: FirewallPatch): Promise<FirewallBody> {
   const wrong = patch.allow?.find((network) => !isIpNetwork(network));

@@ -109,7 +109,7 @@ export class FleetApi {
         return sendMoved(target.to, exchange);
       case 'discovery':
         onlyGet(exchange, 400, 'only HTTP GET supported against this resource');
-        return sendJson(exchange.res, 200, fleetDiscoveryDocument);
+        return void sendJson(exchange.res, 200, fleetDiscoveryDocument);
       case 'machines':
         return this.#machines(exchange);
       case 'units':
@@ -153,7 +153,7 @@ export class FleetApi {
     const id = from !== null && cached !== null ? from.listing : null;
     if (page.next === null) {
       if (id !== null) this.#listings.remove(id);
-      return sendJson(res, 200, body);
+      return void sendJson(res, 200, body);
     }
     const { revision } = listing;
     const nextPageToken = encodePageToken({
@@ -183,7 +183,7 @@ export class FleetApi {
     const row = fleetUnitRow(records, detail.file);
     const { currentState, ...unit } = row.render();
     // A global unit has one state on each machine, so none is shown.
-    if (row.isGlobal) return sendJson(res, 200, unit);
+    if (row.isGlobal) return void sendJson(res, 200, unit);
     const isDone = deriveCurrentState(records) === 'loaded';
     const { modRevision } = detail.unit;
     const shown = this.#lowered.show(name, { modRevision, currentState, isDone });

@@ -25,14 +25,35 @@ export interface HttpExchange {
   readonly signal: AbortSignal;
 }
 
-export function sendJson(res: ServerResponse, status: number, body: unknown): void {
-  sendJsonText(res, status, toJsonBuffer(body));
+declare const bodyType: unique symbol;
+
+/** Serialised JSON. The type of its value exists only for the compiler. */
+export type JsonText<Body> = Buffer & { readonly [bodyType]?: Body };
+
+/**
+ * The result of a handler that has sent its response itself, for example with another status. It
+ * carries the type of the body, so that the compiler can still compare that with the schema.
+ */
+export interface Sent<Body> {
+  readonly isSent: true;
+  readonly [bodyType]?: Body;
+}
+
+export const alreadySent: Sent<never> = { isSent: true };
+
+export function sendJson<const Body>(res: ServerResponse, status: number, body: Body): Sent<Body> {
+  return sendJsonText(res, status, toJsonBuffer(body));
 }
 
 /** Like `sendJson`, for a body that is already serialised. */
-export function sendJsonText(res: ServerResponse, status: number, text: Buffer): void {
+export function sendJsonText<Body>(
+  res: ServerResponse,
+  status: number,
+  text: JsonText<Body>,
+): Sent<Body> {
   res.writeHead(status, { 'Content-Type': 'application/json', 'Content-Length': text.length });
   res.end(text);
+  return alreadySent;
 }
 
 /**
@@ -113,7 +134,7 @@ function errorBody(error: unknown): ErrorBody {
   return { error: { code: httpStatusOfError(error).code, message, ...more } };
 }
 
-export function toJsonBuffer(body: unknown): Buffer {
+export function toJsonBuffer<Body>(body: Body): JsonText<Body> {
   return Buffer.from(`${JSON.stringify(body)}\n`);
 }
 

@@ -1,18 +1,19 @@
 import { findPeerApiUrl, getFromPeer } from '@muster/control/common/peers';
 import type { PeerContext } from '@muster/control/common/peers';
 import type { UnitRegistry } from '@muster/core';
-import { sendStream } from './exchange.ts';
-import type { HttpExchange } from './exchange.ts';
+import { alreadySent, sendStream } from './exchange.ts';
+import type { HttpExchange, Sent } from './exchange.ts';
 
 /** Answers a request with the response of another machine to a GET request for `path`. */
 export async function proxyToPeer(
   exchange: HttpExchange,
   context: PeerContext & { readonly units: UnitRegistry },
   { machine, path, follow = false }: { machine: string; path: string; follow?: boolean },
-): Promise<void> {
+): Promise<Sent<never>> {
   const known = (await context.machinesInOutage?.())?.find(({ id }) => id === machine);
   const apiUrl = known?.apiUrl ?? (await findPeerApiUrl(machine, context.units));
   const { signal } = exchange;
   const { body, ...head } = await getFromPeer(context, { machine, apiUrl, path, signal });
   await sendStream(exchange, body, { ...head, follow });
+  return alreadySent;
 }

@@ -40,17 +40,17 @@ export class BinaryTransfer {
     this.#clock = clock;
   }
 
-  static async run(
+  static async run<Result>(
     exchange: HttpExchange,
     clock: Clock,
-    answer: (transfer: BinaryTransfer) => Promise<void>,
-  ): Promise<void> {
+    answer: (transfer: BinaryTransfer) => Promise<Result>,
+  ): Promise<Result> {
     const transfer = new BinaryTransfer(exchange, clock);
     const done = new AbortController();
     transfers.add(exchange.req);
     void transfer.#watch(done.signal);
     try {
-      await answer(transfer);
+      return await answer(transfer);
     } finally {
       done.abort();
       void transfer.#discardRest();

@@ -4,14 +4,13 @@ import type { ApiContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { NotFoundError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
-import { machineUsageResponse } from '@muster/protocol/schemas/machine-responses';
 import { unitStatusQuery, journalQuery } from '@muster/protocol/schemas/queries';
 import { sendStream } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { projectScopedContext } from '../http/project-scoped-context.ts';
 import { proxyToPeer } from '../http/proxy-to-peer.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import {
   machineIdInPath,
   readJournalQuery,
@@ -24,22 +23,16 @@ import { serveLocalUsage } from './machine-usage.ts';
 const journals = perServer(() => new StreamLimit(100, 'journals'));
 
 const remote = ['machine-absent', 'machine-unreachable', 'systemd-unavailable'] as const;
-const inspection = {
-  responses: { 200: Type.String() },
-  contentType: 'text/plain; charset=utf-8',
-  errors: ['systemd-unavailable', 'systemd-refused'],
-} as const;
+const inspection = { errors: ['systemd-unavailable', 'systemd-refused'] } as const;
 const remoteInspection = {
-  ...inspection,
   errors: [...inspection.errors, ...remote, 'not-found', 'not-placed', 'several-machines'],
 } as const;
 
-export const systemdQueryOperations: OperationsByPath = {
+export const systemdQueryOperations = defineOperations({
   '/v1/machines/{id}/use': {
     GET: {
       roles: ['reader'],
       summary: "Returns the total resource usage of a machine's units.",
-      responses: { 200: machineUsageResponse },
       errors: remote,
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
@@ -91,13 +84,12 @@ export const systemdQueryOperations: OperationsByPath = {
     GET: {
       roles: ['server'],
       summary: "Returns the total resource usage of this machine's units.",
-      responses: { 200: machineUsageResponse },
       isLocal: true,
       errors: ['systemd-unavailable'],
       handle: serveLocalUsage,
     },
   },
-};
+});
 
 /** Answers for a unit of this machine, or forwards the request to the machine that has the unit. */
 async function inspectUnit(
@@ -128,7 +120,7 @@ async function inspectLocalUnit(
   const { inspector } = projectScopedContext(context, exchange);
   const name = unitNameInPath(exchange);
   const query = readJournalQuery(exchange.query);
-  const head = { status: 200, contentType: inspection.contentType };
+  const head = { status: 200, contentType: 'text/plain; charset=utf-8' };
   if (what === 'status') {
     const pieces = [Buffer.from(await inspector.status(name))];
     return sendStream(exchange, pieces, { ...head, follow: false });

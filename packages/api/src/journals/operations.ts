@@ -10,7 +10,7 @@ import type { HttpExchange } from '../http/exchange.ts';
 import { projectScopedContext } from '../http/project-scoped-context.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { streamLocalJournal } from './local-journal.ts';
 import { streamMergedJournal } from './merged-journal.ts';
 
@@ -18,16 +18,13 @@ const aliveEveryMs = 1000;
 const merged = perServer(() => new StreamLimit(20, 'merged journals'));
 const parts = perServer(() => new StreamLimit(100, 'parts of merged journals'));
 
-export const journalOperations: OperationsByPath = {
+export const journalOperations = defineOperations({
   '/v1/journal': {
     POST: {
       isReadOnly: true,
       deployers: 'caller',
       summary: 'Streams the journals of units from all their machines, merged by time.',
       description: 'Each line is one JSON object. One musterd serves 20 merged journals at a time.',
-      body: schemas.journalRequest,
-      responses: { 200: schemas.journalLine },
-      contentType: 'application/x-ndjson',
       errors: ['not-found', 'not-placed', 'too-many-streams'],
       handle: async (exchange, context) => {
         const asked = await readValidJson(exchange, schemas.journalRequest);
@@ -51,8 +48,6 @@ export const journalOperations: OperationsByPath = {
       description:
         "The caller sends exact names, because journalctl does not apply a followed pattern to new instances. When a unit is added, the caller reads that unit up to the machine's cursor, and then all units from there.",
       query: schemas.localJournalQuery,
-      responses: { 200: schemas.localJournalLine },
-      contentType: 'application/x-ndjson',
       isLocal: true,
       errors: ['too-many-streams'],
       handle: (exchange, context) =>
@@ -63,7 +58,7 @@ export const journalOperations: OperationsByPath = {
         ),
     },
   },
-};
+});
 
 /**
  * Streams the lines, with a keep-alive each second, so that a quiet journal is not taken as lost.

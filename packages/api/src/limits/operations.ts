@@ -8,14 +8,13 @@ import * as schemas from '@muster/protocol/schemas/limits-schemas';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { projectInPath } from '../v1/read-request.ts';
 
-export const limitsOperations: OperationsByPath = {
+export const limitsOperations = defineOperations({
   '/v1/limits': {
     GET: snapshotGetOperation(
       'Lists the limits of all projects that have any, and their usage.',
-      schemas.projectLimitsResponse,
       renderAllLimits,
     ),
   },
@@ -23,8 +22,6 @@ export const limitsOperations: OperationsByPath = {
     PATCH: {
       summary:
         'Sets or changes the limits of a project, which also puts its units into the sandbox.',
-      body: schemas.limitsRequest,
-      responses: { 200: schemas.limitsWrittenResponse },
       errors: ['conflict', 'no-authority', 'older-version', 'refused', 'store-full'],
       handle: async (exchange, context) => {
         const project = projectInPath(exchange);
@@ -40,7 +37,6 @@ export const limitsOperations: OperationsByPath = {
     },
     DELETE: {
       summary: 'Removes the limits of a project that has no units and no deployers.',
-      responses: { 200: schemas.limitsWrittenResponse },
       errors: ['conflict', 'in-use', 'not-found', 'refused', 'store-full'],
       handle: (exchange, context) => {
         const writer = writeContextOf(exchange, context);
@@ -48,7 +44,7 @@ export const limitsOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 /**
  * Refuses to isolate a project while a server is absent. The check of versions sees only present

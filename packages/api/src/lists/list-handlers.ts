@@ -1,15 +1,13 @@
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import type { TObject } from '@sinclair/typebox';
 import type { ApiContext } from '@muster/control/common/context';
 import { getOrCreate } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
-import type { BodyOf } from '@muster/protocol/schemas/schema';
 import { sendJsonText, toJsonBuffer } from '../http/exchange.ts';
-import type { HttpExchange } from '../http/exchange.ts';
-import type { Operation } from '../v1/openapi.ts';
+import type { HttpExchange, JsonText, Sent } from '../http/exchange.ts';
+import type { Handler } from '../v1/define-operations.ts';
 import { readRevisionQuery } from '../v1/read-request.ts';
 import { ListDeltaHistory } from './list-history.ts';
 import { etcdOutageField, snapshotForRequest } from './list-snapshot.ts';
@@ -26,40 +24,46 @@ type Context = Pick<ApiContext, 'units' | 'clock'>;
 export const snapshotRead = { roles: ['reader'], query: listFreshnessQuery } as const;
 
 /** Declares a GET operation for readers, whose response is rendered from a snapshot. */
-export function snapshotGetOperation<S extends TObject>(
+export function snapshotGetOperation<Body extends object>(
   summary: string,
-  response: S,
-  render: RenderFor<BodyOf<NoInfer<S>> & object>,
+  render: RenderFor<Body>,
   errors: readonly ErrorCode[] = [],
-): Operation {
-  const handle = snapshotGetHandler(render);
-  return { ...snapshotRead, summary, responses: { 200: response }, errors, handle };
+) {
+  return { ...snapshotRead, summary, errors, handle: snapshotGetHandler(render) };
 }
 
-export function snapshotGetHandler(render: RenderFor<object>): Operation['handle'] {
+export function snapshotGetHandler<Body extends object>(
+  render: RenderFor<Body>,
+): Handler<Promise<Sent<Body>>> {
   return async (exchange, context) => {
     const body = render(await snapshotForRequest(exchange, context), exchange, context);
-    await sendSnapshotBody(exchange, context, body);
+    return sendSnapshotBody(exchange, context, body);
   };
 }
 
 /** Sends what was rendered from a snapshot, and adds `silentSince` during an outage of etcd. */
-export async function sendSnapshotBody(exchange: HttpExchange, context: Context, body: object) {
-  await sendList(exchange, toJsonBuffer({ ...body, ...(await etcdOutageField(context)) }));
+export async function sendSnapshotBody<Body extends object>(
+  exchange: HttpExchange,
+  context: Context,
+  body: Body,
+): Promise<Sent<Body>> {
+  return sendList(exchange, toJsonBuffer({ ...body, ...(await etcdOutageField(context)) }));
 }
 
 /**
  * Like `snapshotGetHandler`, but renders only once for each snapshot, and supports `?since=`.
  * @param field - the field of the body that has the rows. All others are always sent in full.
  */
-export function incrementalListHandler<Field extends string, Row, C extends Context>(
+export function incrementalListHandler<
+  Field extends string,
+  Row,
+  Body extends Readonly<Record<Field, readonly Row[]>>,
+  C extends Context,
+>(
   field: Field,
   keyOf: (row: Row) => string,
-  render: (
-    snapshot: ClusterSnapshot,
-    context: C,
-  ) => Readonly<Record<NoInfer<Field>, readonly Row[]>>,
-): (exchange: HttpExchange, context: C) => Promise<void> {
+  render: (snapshot: ClusterSnapshot, context: C) => Body,
+): (exchange: HttpExchange, context: C) => Promise<Sent<Body>> {
   // Clients poll long lists, and rendering 20,000 rows takes a tenth of a second.
   const texts = new WeakMap<object, Buffer>();
   // All snapshots of a view share the map of units, so this cache is freed with an idle view.
@@ -87,7 +91,10 @@ export function incrementalListHandler<Field extends string, Row, C extends Cont
       ? textOf(snapshot, since, context)
       : getOrCreate(texts, snapshot, () => toJsonBuffer(render(snapshot, context)));
     const { silentSince } = await etcdOutageField(context);
-    await sendList(exchange, silentSince === undefined ? text : withSilence(text, silentSince));
+    return sendList<Body>(
+      exchange,
+      silentSince === undefined ? text : withSilence(text, silentSince),
+    );
   };
 }
 
@@ -105,14 +112,17 @@ const largestPlainChange = 4 * 1024;
 const compressed = new WeakMap<Buffer, Promise<Buffer>>();
 
 /** Sends the JSON text of a list, with gzip if it is long and the client accepts that. */
-export async function sendList({ req, res, query }: HttpExchange, text: Buffer): Promise<void> {
+export async function sendList<Body>(
+  { req, res, query }: HttpExchange,
+  text: JsonText<Body>,
+): Promise<Sent<Body>> {
   if (text.length <= (query.has('since') ? largestPlainChange : largestPlainBytes))
     return sendJsonText(res, 200, text);
   res.setHeader('Vary', 'Accept-Encoding');
   if (!acceptsGzip(req.headers['accept-encoding'] ?? '')) return sendJsonText(res, 200, text);
   const body = await getOrCreate(compressed, text, () => promisify(gzip)(text));
   res.setHeader('Content-Encoding', 'gzip');
-  sendJsonText(res, 200, body);
+  return sendJsonText<Body>(res, 200, body);
 }
 
 function acceptsGzip(header: string): boolean {

@@ -1,14 +1,10 @@
 import type { ApiContext, LocalEtcdStatusApi } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import type { LocalEtcdReport } from '@muster/core/recovery';
-import {
-  restoreNoticeResponse,
-  signedRestoreNotice,
-  localEtcdStatusResponse,
-} from '@muster/protocol/schemas/store-schemas';
+import { signedRestoreNotice } from '@muster/protocol/schemas/store-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
 const common = {
   roles: ['server'],
@@ -17,12 +13,11 @@ const common = {
   errors: ['no-authority'],
 } as const;
 
-export const localEtcdStatusOperations: OperationsByPath = {
+export const localEtcdStatusOperations = defineOperations({
   '/v1/local/store': {
     GET: {
       ...common,
       summary: 'Returns what this machine knows about its etcd, and its newest notice.',
-      responses: { 200: localEtcdStatusResponse },
       handle: async ({ req: { socket }, caller: { certificate } }, context) => {
         const report = await storeOf(context).report();
         // A revoked server still gets the notice. Unaware of the restore, it would lead again.
@@ -35,8 +30,6 @@ export const localEtcdStatusOperations: OperationsByPath = {
     PUT: {
       ...common,
       summary: 'Delivers a notice. A wrong signature gives status 400.',
-      body: signedRestoreNotice,
-      responses: { 200: restoreNoticeResponse },
       handle: async (exchange, context) => {
         const { name, certificate } = exchange.caller;
         if (certificate !== null && storeOf(context).isRevoked(certificate)) {
@@ -50,7 +43,7 @@ export const localEtcdStatusOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 const nothing: Omit<LocalEtcdReport, 'notice'> = {
   cluster: null,

@@ -28,10 +28,6 @@ import { renderMachines } from '@muster/control/render/render';
 import type { ClusterSnapshot } from '@muster/core';
 import { listRowKeyFunctions } from '@muster/protocol';
 import type { CordonRequest, MachinesBody, MetadataBody } from '@muster/protocol';
-import { leftDataResponse, metadataPlanResponse } from '@muster/protocol/schemas/data-schemas';
-import { stickyPinsResponse } from '@muster/protocol/schemas/discovery-schemas';
-import * as schemas from '@muster/protocol/schemas/machine-responses';
-import * as moves from '@muster/protocol/schemas/move-responses';
 import {
   drainQuery,
   listFreshnessQuery,
@@ -51,7 +47,7 @@ import {
 } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { validateQuery, readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import {
   machineIdInPath,
   parseMachineIdsBody,
@@ -61,13 +57,12 @@ import {
 
 const dataMoveQuery = Type.Object({ machine: requests.machineId });
 
-export const machineOperations: OperationsByPath = {
+export const machineOperations = defineOperations({
   '/v1/machines': {
     GET: {
       roles: ['reader'],
       summary: 'Lists the reachable machines, and unreachable ones that have units.',
       query: incrementalListQuery,
-      responses: { 200: schemas.machinesResponse },
       handle: incrementalListHandler('machines', listRowKeyFunctions.machines, renderList),
     },
   },
@@ -76,7 +71,6 @@ export const machineOperations: OperationsByPath = {
       ...snapshotRead,
       summary:
         'Lists the host names and addresses of all known machines, including unreachable ones.',
-      responses: { 200: schemas.machineNamesResponse },
       handle: async (exchange, context) => {
         const known = await machineNamesWithoutEtcd(context);
         if (known !== null) return known;
@@ -89,7 +83,6 @@ export const machineOperations: OperationsByPath = {
   '/v1/machines/{id}': {
     DELETE: {
       summary: 'Removes all records of an unreachable machine (202 if that takes more than 10 s).',
-      responses: { 200: schemas.machineForgottenResponse, 202: schemas.machineForgottenResponse },
       errors: ['conflict', 'machine-present', 'store-full'],
       handle: async (exchange, context) => {
         const { access } = context;
@@ -101,7 +94,7 @@ export const machineOperations: OperationsByPath = {
           const holder = await revokeCertificates(access, machine, { origin, why: 'forgotten' });
           if (holder !== null && body.result === 'unknown') body = { ...body, result: 'forgotten' };
         }
-        sendJson(exchange.res, body.result === 'pending' ? 202 : 200, body);
+        return sendJson(exchange.res, body.result === 'pending' ? 202 : 200, body);
       },
     },
   },
@@ -111,8 +104,6 @@ export const machineOperations: OperationsByPath = {
       summary: 'Sets the metadata of a machine.',
       description:
         'The machine may be unreachable, and keeps this metadata while it is. A machine can have 256 KiB of it.',
-      body: requests.metadataPatch,
-      responses: { 200: schemas.metadataResponse },
       errors: ['conflict', 'store-full'],
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
@@ -128,8 +119,6 @@ export const machineOperations: OperationsByPath = {
       isReadOnly: true,
       summary:
         'Returns what a change of metadata would mean for units with data. Nothing is written.',
-      body: requests.metadataPatch,
-      responses: { 200: metadataPlanResponse },
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
         const patch = readMetadataPatch(await readJson(exchange));
@@ -141,15 +130,12 @@ export const machineOperations: OperationsByPath = {
   '/v1/machines/{id}/cordon': {
     PUT: {
       summary: 'Cordons a machine: it keeps its units, but gets no new ones.',
-      body: requests.cordonRequest,
-      responses: { 200: schemas.cordonResponse },
       errors: ['conflict', 'older-version', 'restore-held', 'store-full'],
       handle: async (exchange, context) =>
         setCordon(exchange, context, await readValidJson(exchange, requests.cordonRequest)),
     },
     DELETE: {
       summary: 'Uncordons a machine, and ends its drain or reboot.',
-      responses: { 200: schemas.cordonResponse },
       errors: ['conflict', 'not-now'],
       handle: (exchange, context) => setCordon(exchange, context, null),
     },
@@ -159,7 +145,6 @@ export const machineOperations: OperationsByPath = {
       roles: ['reader'],
       summary: 'Returns the progress of a drain, or what a drain would do.',
       query: Type.Object({ ...listFreshnessQuery.properties, ...drainQuery.properties }),
-      responses: { 200: moves.drainProgressResponse },
       handle: snapshotGetHandler((s, exchange, context) => {
         const machine = machineIdInPath(exchange);
         const isForced = validateQuery(drainQuery, exchange.query).force === 'true';
@@ -170,8 +155,6 @@ export const machineOperations: OperationsByPath = {
     PUT: {
       changesUnits: true,
       summary: 'Drains a machine (202). It gets no new units until it is uncordoned.',
-      body: requests.drainRequest,
-      responses: { 202: moves.drainBegunResponse },
       errors: ['conflict', 'not-now', 'older-version', 'store-full'],
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
@@ -184,8 +167,6 @@ export const machineOperations: OperationsByPath = {
     POST: {
       changesUnits: true,
       summary: 'Moves a unit, and those that must run with it, to a machine (202).',
-      body: requests.moveRequest,
-      responses: { 200: moves.moveBegunResponse, 202: moves.moveBegunResponse },
       errors: ['conflict', 'leaves-data', 'not-found', 'not-now', 'older-version', 'store-full'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
@@ -193,7 +174,7 @@ export const machineOperations: OperationsByPath = {
         const writer = writeContextOf(exchange, context);
         assertNoRunningDataOperation((await context.units.cluster()).snapshot(), name);
         const body = await requestUnitMove(writer, name, machine, consent);
-        sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
+        return sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
       },
     },
   },
@@ -201,7 +182,6 @@ export const machineOperations: OperationsByPath = {
     GET: {
       summary: 'Returns what `musterctl move --with-data` has to move, or why it cannot.',
       query: dataMoveQuery,
-      responses: { 200: moves.dataMovePlanResponse },
       errors: ['not-found', 'not-now', 'older-version'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
@@ -214,30 +194,26 @@ export const machineOperations: OperationsByPath = {
   '/v1/homes': {
     GET: snapshotGetOperation(
       'Lists the machines to which sticky units are pinned, including destroyed units.',
-      stickyPinsResponse,
       renderPins,
     ),
   },
   '/v1/left-data': {
     GET: snapshotGetOperation(
       'Lists the data that units have left on other machines.',
-      leftDataResponse,
       (snapshot, _, context) => renderLeftData(snapshot, context.clock.now()),
     ),
   },
   '/v1/brake': {
-    GET: snapshotGetOperation(
-      'Returns whether the brake has suspended failover.',
-      schemas.brakeStatusResponse,
-      (s) => ({ revision: s.revision, ...renderBrake(s), absent: renderAbsentMachines(s) }),
-    ),
+    GET: snapshotGetOperation('Returns whether the brake has suspended failover.', (s) => ({
+      revision: s.revision,
+      ...renderBrake(s),
+      absent: renderAbsentMachines(s),
+    })),
   },
   '/v1/brake/release': {
     POST: {
       changesUnits: true,
       summary: 'Declares unreachable machines lost, so that their units start elsewhere.',
-      body: requests.machineIdsRequest,
-      responses: { 200: schemas.declaredLostResponse },
       errors: ['conflict', 'store-full'],
       handle: async (exchange, context) => {
         const machines = parseMachineIdsBody(await readJson(exchange));
@@ -246,13 +222,9 @@ export const machineOperations: OperationsByPath = {
     },
   },
   '/v1/moves': {
-    GET: snapshotGetOperation(
-      'Lists the moves that drains and users have requested.',
-      moves.movesResponse,
-      renderMoves,
-    ),
+    GET: snapshotGetOperation('Lists the moves that drains and users have requested.', renderMoves),
   },
-};
+});
 
 function renderList(s: ClusterSnapshot): MachinesBody {
   return { revision: s.revision, machines: renderMachines(s), absent: renderAbsentMachines(s) };

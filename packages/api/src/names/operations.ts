@@ -7,21 +7,16 @@ import {
 } from '@muster/core';
 import type { Address, ClusterSnapshot } from '@muster/core';
 import type { DnsNamesBody, PrometheusTargetsBody } from '@muster/protocol';
-import {
-  dnsNamesResponse,
-  prometheusTargetsResponse,
-} from '@muster/protocol/schemas/discovery-schemas';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { toJsonBuffer } from '../http/exchange.ts';
 import { sendList, snapshotGetOperation, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
-export const dnsNameOperations: OperationsByPath = {
+export const dnsNameOperations = defineOperations({
   '/v1/names': {
     GET: snapshotGetOperation(
       'Lists the service discovery names and their addresses.',
-      dnsNamesResponse,
       renderNames,
     ),
   },
@@ -30,14 +25,13 @@ export const dnsNameOperations: OperationsByPath = {
       ...snapshotRead,
       summary:
         "Lists one target per TCP port of each named instance, for Prometheus' `http_sd_configs`.",
-      responses: { 200: prometheusTargetsResponse },
       handle: async (exchange, context) => {
         const snapshot = await snapshotForRequest(exchange, context);
         return sendList(exchange, toJsonBuffer(renderTargets(snapshot)));
       },
     },
   },
-};
+});
 
 function addressesIn({ addresses }: ClusterSnapshot): Address[] {
   return [...addresses.values()].flatMap((byMachine) => [...byMachine.values()]);

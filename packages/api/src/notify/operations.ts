@@ -9,7 +9,7 @@ import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readSecretBody } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
 type Stored = NonNullable<Awaited<ReturnType<AlertSettingsRegistry['read']>>>;
 
@@ -18,17 +18,14 @@ const maxUrlLength = 4000;
 
 const maxBodyBytes = 64 * 1024;
 
-export const notifyOperations: OperationsByPath = {
+export const notifyOperations = defineOperations({
   '/v1/notify': {
     GET: snapshotGetOperation(
       'Returns the alert settings without their URLs, and what is not delivered yet.',
-      schemas.alertSettingsResponse,
       render,
     ),
     PATCH: {
       summary: 'Turns alerts on, or changes their settings.',
-      body: schemas.alertSettingsPatch,
-      responses: { 200: schemas.alertSettingsResponse },
       errors: ['conflict', 'older-version', 'store-full'],
       handle: async (exchange, context) => {
         const { units } = context;
@@ -50,7 +47,6 @@ export const notifyOperations: OperationsByPath = {
     },
     DELETE: {
       summary: 'Turns alerts off, and removes the URLs and all unsent changes.',
-      responses: { 200: schemas.alertSettingsResponse },
       errors: ['conflict'],
       handle: async (_, context) => renderAfterWrite(context, await context.units.notify.remove()),
     },
@@ -58,7 +54,6 @@ export const notifyOperations: OperationsByPath = {
   '/v1/notify/test': {
     POST: {
       summary: 'Sends a test message from this machine, and calls the heartbeat.',
-      responses: { 200: schemas.alertTestResponse },
       errors: ['conflict'],
       handle: async ({ signal }, { testNotify }) => {
         const calls = (await testNotify?.(signal)) ?? [];
@@ -70,7 +65,7 @@ export const notifyOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 function render({ revision, notify, notified }: ClusterSnapshot): AlertSettingsBody {
   const { open = [], unsent = [], dropped = 0, failure = null } = notified ?? {};

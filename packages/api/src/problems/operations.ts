@@ -8,11 +8,11 @@ import type { ClusterSnapshot } from '@muster/core';
 import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 import type { ClusterProblemsBody } from '@muster/protocol';
-import { clusterProblemsResponse } from '@muster/protocol/schemas/cluster-responses';
 import { toJsonBuffer } from '../http/exchange.ts';
+import type { JsonText } from '../http/exchange.ts';
 import { sendList, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
 /** These limits keep the response small, however much is wrong. */
 const maxProblems = 100;
@@ -30,7 +30,7 @@ const surveyLimitMs = { usual: 5000, duringReboot: 200 };
 
 interface Rendered extends ProblemSources {
   readonly judged: Judged;
-  readonly text: Buffer;
+  readonly text: JsonText<ClusterProblemsBody>;
 }
 
 interface Judged {
@@ -43,12 +43,11 @@ interface Judged {
 /** All snapshots of a view share the map of units, so this cache is freed with an idle view. */
 const renderedByView = perServer(() => new WeakMap<ClusterSnapshot['units'], Rendered>());
 
-export const problemOperations: OperationsByPath = {
+export const problemOperations = defineOperations({
   '/v1/causes': {
     GET: {
       ...snapshotRead,
       summary: 'Lists the problems of the cluster, with their reasons and fixes.',
-      responses: { 200: clusterProblemsResponse },
       handle: async (exchange, context) => {
         const snapshot = await snapshotForRequest(exchange, context);
         const reboots = [...snapshot.maintenance.keys()].some((id) =>
@@ -59,11 +58,11 @@ export const problemOperations: OperationsByPath = {
         );
         const view = await context.units.cluster();
         const text = textOf(context, view.snapshot(), view.silentSince(), survey ?? undefined);
-        await sendList(exchange, text);
+        return sendList(exchange, text);
       },
     },
   },
-};
+});
 
 /** Whether the problems stay the same while the snapshot does. */
 function isTimeless({ bundles, routes, proxies, states, maintenance }: ClusterSnapshot): boolean {
@@ -109,7 +108,7 @@ function textOf(
   snapshot: ClusterSnapshot,
   silentSince: number | null,
   survey: ServerSurvey | undefined,
-): Buffer {
+): JsonText<ClusterProblemsBody> {
   const { explainer, clock } = context;
   const byView = renderedByView(context);
   const kept = byView.get(snapshot.units);

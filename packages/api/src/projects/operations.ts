@@ -18,7 +18,7 @@ import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { projectInPath } from '../v1/read-request.ts';
 
 const planErrors = [
@@ -31,18 +31,16 @@ const planErrors = [
   'unit-file-syntax',
 ] as const;
 
-export const projectOperations: OperationsByPath = {
+export const projectOperations = defineOperations({
   '/v1/projects': {
     GET: snapshotGetOperation(
       'Lists the projects and the state of their rollouts.',
-      schemas.projectsResponse,
       (snapshot, _, { explainer }) => renderProjects(snapshot, explainer),
     ),
   },
   '/v1/projects/{project}': {
     GET: snapshotGetOperation(
       'Returns the rollout of the current revision, unit by unit.',
-      schemas.rolloutResponse,
       (snapshot, exchange, { explainer }) =>
         renderRollout(snapshot, explainer, projectInPath(exchange)),
       ['not-found'],
@@ -53,8 +51,6 @@ export const projectOperations: OperationsByPath = {
       isReadOnly: true,
       deployers: 'revision',
       summary: 'Returns what an apply would do. Nothing is written.',
-      body: schemas.projectApplyRequest,
-      responses: { 200: schemas.projectPlanResponse },
       errors: planErrors,
       handle: async (exchange, context) => {
         const [writer, name, request] = await readApplyRequest(exchange, context);
@@ -67,7 +63,6 @@ export const projectOperations: OperationsByPath = {
   '/v1/projects/{project}/revisions': {
     GET: snapshotGetOperation(
       'Lists the stored revisions of a project.',
-      schemas.projectRevisionsResponse,
       (snapshot, exchange, { explainer }) =>
         renderRevisions(snapshot, explainer, projectInPath(exchange)),
       ['not-found'],
@@ -76,8 +71,6 @@ export const projectOperations: OperationsByPath = {
       deployers: 'revision',
       summary:
         'Applies a new revision, which the leader rolls out (202). 200 means that nothing differs.',
-      body: schemas.projectApplyRequest,
-      responses: { 200: schemas.projectAppliedResponse, 202: schemas.projectAppliedResponse },
       errors: [
         ...planErrors,
         'conflict',
@@ -94,11 +87,11 @@ export const projectOperations: OperationsByPath = {
         const [writer, name, request] = await readApplyRequest(exchange, context);
         if (!isAllowedDuringHold(request)) await writer.units.restores.assertNotHeld();
         const body = await applyProject(writer, name, request);
-        sendJson(exchange.res, body.hasChanges ? 202 : 200, body);
+        return sendJson(exchange.res, body.hasChanges ? 202 : 200, body);
       },
     },
   },
-};
+});
 
 async function readApplyRequest(exchange: HttpExchange, context: ApiContext) {
   const request = await readValidJson(exchange, schemas.projectApplyRequest);

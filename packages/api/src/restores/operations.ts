@@ -35,20 +35,19 @@ import { writeContextOf } from '../http/write-context.ts';
 import { sendSnapshotBody, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
 
-export const restoreOperations: OperationsByPath = {
+export const restoreOperations = defineOperations({
   '/v1/restore': {
     GET: {
       ...snapshotRead,
       summary: 'Returns what accepting a restore will do, or which units are kept after it.',
-      responses: { 200: schemas.restoreStatusResponse },
       handle: async (exchange, context) => {
         const isOpen = (await context.units.cluster()).snapshot().restore?.hold === 'held';
         const refusal = isOpen ? await restoreAcceptanceBlocker(context.servers) : null;
         const withOldKeys = await machinesWithOldKeys(context.access);
-        await sendSnapshotBody(exchange, context, {
+        return sendSnapshotBody(exchange, context, {
           ...renderRestore(await snapshotForRequest(exchange, context), refusal),
           ...(withOldKeys.length === 0 ? {} : { withOldKeys }),
         });
@@ -60,8 +59,6 @@ export const restoreOperations: OperationsByPath = {
       summary: 'Accepts a restore, which ends the scheduling pause (202).',
       description:
         'Send what the operator has seen in `GET /v1/restore`. If more machines are missing or more units would start by now, the request fails with `stale-plan`. It can be repeated.',
-      body: schemas.acceptRestoreRequest,
-      responses: { 202: schemas.restoreAcceptedResponse },
       errors: ['conflict', 'not-now', 'stale-plan', 'store-full'],
       handle: async (exchange, context) => {
         const request = await readValidJson(exchange, schemas.acceptRestoreRequest);
@@ -74,8 +71,6 @@ export const restoreOperations: OperationsByPath = {
   '/v1/kept/release': {
     POST: {
       summary: "Releases kept instances, so that the cluster's records apply to them (202).",
-      body: schemas.releaseKeptCopiesRequest,
-      responses: { 202: schemas.keptCopiesReleasedResponse },
       errors: ['conflict', 'restore-held', 'store-full'],
       handle: postRelease,
     },
@@ -83,7 +78,6 @@ export const restoreOperations: OperationsByPath = {
   '/v1/machines/{id}/kept-files': {
     GET: {
       summary: 'Fetches the unit files that a machine has kept since a restore.',
-      responses: { 200: schemas.keptUnitFilesResponse },
       errors: ['machine-absent', 'machine-unreachable'],
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
@@ -96,12 +90,11 @@ export const restoreOperations: OperationsByPath = {
     GET: {
       roles: ['server'],
       summary: 'Returns the unit files that this machine has kept since a restore.',
-      responses: { 200: schemas.keptUnitFilesResponse },
       isLocal: true,
       handle: (_, context) => ownKeptFiles(context),
     },
   },
-};
+});
 
 async function machinesWithOldKeys(access?: ClusterAuthServices): Promise<string[]> {
   const holders = (await access?.registry.follow())?.holders().values() ?? [];

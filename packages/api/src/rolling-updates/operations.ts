@@ -2,21 +2,19 @@ import type { ApiContext } from '@muster/control/common/context';
 import { renderFailedChanges } from '@muster/control/rolling-updates/change-notes';
 import type { ChangeRetryTarget } from '@muster/control/rolling-updates/plan-retry';
 import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
-import * as schemas from '@muster/protocol/schemas/change-responses';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { projectInPath, unitNameInPath } from '../v1/read-request.ts';
 
 const retryErrors = ['conflict', 'content-missing', 'not-found'] as const;
 
-export const failedChangeOperations: OperationsByPath = {
+export const failedChangeOperations = defineOperations({
   '/v1/failed-changes': {
     GET: snapshotGetOperation(
       'Lists the rolling updates that a failure has stopped.',
-      schemas.failedChangesResponse,
       renderFailedChanges,
     ),
   },
@@ -25,7 +23,6 @@ export const failedChangeOperations: OperationsByPath = {
       changesUnits: true,
       deployers: 'unit',
       summary: 'Retries the failed update of a unit or template (202), if there is one.',
-      responses: { 200: schemas.rolloutRetryResponse, 202: schemas.rolloutRetryResponse },
       errors: retryErrors,
       handle: (exchange, context) => retry(exchange, context, { unit: unitNameInPath(exchange) }),
     },
@@ -35,14 +32,13 @@ export const failedChangeOperations: OperationsByPath = {
       changesUnits: true,
       deployers: 'project',
       summary: 'Retries what has failed in the rollout of a project (202), if anything has.',
-      responses: { 200: schemas.rolloutRetryResponse, 202: schemas.rolloutRetryResponse },
       errors: retryErrors,
       handle: (exchange, context) => retry(exchange, context, { project: projectInPath(exchange) }),
     },
   },
-};
+});
 
 async function retry(exchange: HttpExchange, context: ApiContext, target: ChangeRetryTarget) {
   const body = await retryFailedChange(writeContextOf(exchange, context), target);
-  sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
+  return sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
 }

@@ -5,23 +5,17 @@ import { peerUnreachableError } from '@muster/control/common/peers';
 import { retryCertificateOrder } from '@muster/control/routes/retry-order';
 import { messageOf } from '@muster/core';
 import { routesStatus } from '@muster/core/routes';
-import {
-  orderRetryResponse,
-  routeCaResponse,
-  routesResponse,
-} from '@muster/protocol/schemas/route-responses';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
 const noAuthority =
   'there is no internal CA yet: it is made when the proxy runs and the first route needs a certificate from it';
 
-export const ingressRouteOperations: OperationsByPath = {
+export const ingressRouteOperations = defineOperations({
   '/v1/routes': {
     GET: snapshotGetOperation(
       'Lists the routes with their instances and certificates, and the proxies.',
-      routesResponse,
       (snapshot, _, context) => ({
         revision: snapshot.revision,
         ...routesStatus(snapshot, context.clock.now()),
@@ -34,7 +28,6 @@ export const ingressRouteOperations: OperationsByPath = {
       summary: 'Returns the certificate of the internal CA for routes.',
       description:
         'The error is `not-found` until a host needs this CA. A worker cannot read it from etcd, and asks the leader.',
-      responses: { 200: routeCaResponse },
       errors: ['machine-unreachable', 'not-found'],
       handle: async (_, context) => {
         const isWorker = context.access?.role === 'worker';
@@ -51,13 +44,12 @@ export const ingressRouteOperations: OperationsByPath = {
       summary: "Makes the leader repeat the failed order of a host's certificate now.",
       description:
         'The error is `refused` if no order has failed, or while the CA demands a pause.',
-      responses: { 200: orderRetryResponse },
       errors: ['conflict', 'not-found', 'refused'],
       handle: (exchange, context) =>
         retryCertificateOrder(writeContextOf(exchange, context), exchange.params['host'] ?? ''),
     },
   },
-};
+});
 
 /** Gets the CA's certificate from the leader, because a worker may not read its record in etcd. */
 async function askLeader({ units, peers }: ApiContext): Promise<string | null> {

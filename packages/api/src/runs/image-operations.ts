@@ -14,23 +14,17 @@ import {
   unitFactsOf,
 } from '@muster/core';
 import type { ClusterSnapshot, ImageQuery } from '@muster/core';
-import {
-  imageQueryRequest,
-  imagesResponse,
-  localImageQueryRequest,
-} from '@muster/protocol/schemas/image-schemas';
+import { imageQueryRequest, localImageQueryRequest } from '@muster/protocol/schemas/image-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
-export const imageOperations: OperationsByPath = {
+export const imageOperations = defineOperations({
   '/v1/images': {
     POST: {
       summary:
         'Has a machine pull and describe the images of a unit file. It prefers the machine of `unit`, and then that of `near`. No tag on the machine moves.',
-      body: imageQueryRequest,
-      responses: { 200: imagesResponse },
       errors: ['not-placed', 'machine-unreachable', 'older-version', 'refused'],
       handle: describeImages,
     },
@@ -41,8 +35,6 @@ export const imageOperations: OperationsByPath = {
       isLocal: true,
       worksOnWorkers: true,
       summary: 'Pulls and describes the images of a unit file on this machine.',
-      body: localImageQueryRequest,
-      responses: { 200: imagesResponse },
       errors: ['not-placed', 'refused'],
       handle: async (exchange, context) =>
         describeHere(
@@ -52,7 +44,7 @@ export const imageOperations: OperationsByPath = {
         ),
     },
   },
-};
+});
 
 async function describeImages(exchange: HttpExchange, context: ApiContext) {
   const request = await readValidJson(exchange, imageQueryRequest);

@@ -1,4 +1,3 @@
-import * as Type from '@sinclair/typebox';
 import type { ApiContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { chooseCopyForRun } from '@muster/control/runs/choose-place';
@@ -7,19 +6,13 @@ import type { RemoteRunStarter } from '@muster/control/runs/reach-runner';
 import { stopRuns } from '@muster/control/runs/stop-runs';
 import { InvalidInputError, knowsFeature } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
-import {
-  localExecsQuery,
-  localExecsStoppedResponse,
-  execMachineQuery,
-  execsStoppedResponse,
-  execTargetResponse,
-} from '@muster/protocol/schemas/run-schemas';
+import { localExecsQuery, execMachineQuery } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields, addAuditUnits } from '../http/audit.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { assertHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { validateQuery } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { unitNameInPath } from '../v1/read-request.ts';
 import { serveRunChannel } from './serve-run.ts';
 
@@ -29,20 +22,14 @@ const maxAuditedLength = 8000;
 const auditedEndLength = 1000;
 const maxProgramLength = 200;
 
-export const framesResponse = {
-  responses: { 101: Type.String({ description: 'The frames of `Upgrade: muster-run`.' }) },
-  contentType: 'application/octet-stream',
-} as const;
-
 const local = { roles: ['server'], isLocal: true, worksOnWorkers: true } as const;
 
-export const runOperations: OperationsByPath = {
+export const runOperations = defineOperations({
   '/v1/units/{name}/run-place': {
     GET: {
       deployers: 'unit',
       summary: 'Chooses the unit and machine for a run.',
       query: execMachineQuery,
-      responses: { 200: execTargetResponse },
       errors: ['not-found', 'not-placed', 'not-on-machine', 'machine-absent'],
       handle: async (exchange, context) => {
         const { name, only } = targetOf(exchange);
@@ -53,7 +40,6 @@ export const runOperations: OperationsByPath = {
   },
   '/v1/units/{name}/runs': {
     POST: {
-      ...framesResponse,
       deployers: 'run',
       summary: 'Starts a run of exactly this unit on `machine`, or attaches to it.',
       query: execMachineQuery,
@@ -64,7 +50,6 @@ export const runOperations: OperationsByPath = {
       deployers: 'unit',
       summary: 'Stops the runs of a unit or template on all machines, or on `machine`.',
       query: execMachineQuery,
-      responses: { 200: execsStoppedResponse },
       errors: ['not-found'],
       handle: (exchange, context) => stopRuns(context, targetOf(exchange), exchange.signal),
     },
@@ -72,7 +57,6 @@ export const runOperations: OperationsByPath = {
   '/v1/local/runs': {
     POST: {
       ...local,
-      ...framesResponse,
       summary: 'Starts a run on this machine, or attaches to it. No event is stored.',
       errors: ['systemd-unavailable'],
       handle: async (exchange, context) => {
@@ -85,7 +69,6 @@ export const runOperations: OperationsByPath = {
       ...local,
       summary: 'Stops the runs of `unit` on this machine.',
       query: localExecsQuery,
-      responses: { 200: localExecsStoppedResponse },
       errors: ['systemd-unavailable', 'systemd-refused'],
       handle: async ({ req, query }, context) => {
         const { unit } = validateQuery(localExecsQuery, query);
@@ -94,7 +77,7 @@ export const runOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 function targetOf(exchange: HttpExchange): { name: string; only: string | undefined } {
   const name = unitNameInPath(exchange);

@@ -10,18 +10,13 @@ import { peerClientOf } from '@muster/control/runs/reach-runner';
 import { InvalidInputError, isDown, messageOf, shortList, unitFactsIn } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { ForwardTargetBody } from '@muster/protocol';
-import {
-  forwardQuery,
-  forwardTargetResponse,
-  localForwardQuery,
-} from '@muster/protocol/schemas/run-schemas';
+import { forwardQuery, localForwardQuery } from '@muster/protocol/schemas/run-schemas';
 import { addAuditFields } from '../http/audit.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { assertHttpUpgrade, completeHttpUpgrade, upgradeToRunChannel } from '../http/upgrade.ts';
 import { validateQuery } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { unitNameInPath } from '../v1/read-request.ts';
-import { framesResponse } from './operations.ts';
 
 const connectTimeoutMs = 3000;
 /** Both ends send pings, so a relay that is silent for this long has lost both. */
@@ -35,19 +30,17 @@ const placeErrors = [
   'refused',
 ] as const;
 
-export const portForwardOperations: OperationsByPath = {
+export const portForwardOperations = defineOperations({
   '/v1/units/{name}/forward-place': {
     GET: {
       summary: 'Chooses the unit, machine and declared TCP port for forwarded connections.',
       query: forwardQuery,
-      responses: { 200: forwardTargetResponse },
       errors: placeErrors,
       handle: requestedTarget,
     },
   },
   '/v1/units/{name}/connections': {
     POST: {
-      ...framesResponse,
       summary: 'Opens one TCP connection to a declared port of the unit.',
       query: forwardQuery,
       errors: [...placeErrors, 'machine-unreachable', 'older-version'],
@@ -62,7 +55,6 @@ export const portForwardOperations: OperationsByPath = {
   },
   '/v1/local/connections': {
     POST: {
-      ...framesResponse,
       roles: ['server'],
       isLocal: true,
       worksOnWorkers: true,
@@ -78,7 +70,7 @@ export const portForwardOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 async function requestedTarget(
   exchange: HttpExchange,

@@ -4,15 +4,11 @@ import { RequestError } from '@muster/control/common/errors';
 import { quorumStatusOf } from '@muster/core/recovery';
 import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
-import {
-  etcdMaintenanceResponse,
-  serversResponse,
-} from '@muster/protocol/schemas/server-responses';
 import { addAuditFields } from '../http/audit.ts';
 import { sendJson } from '../http/exchange.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
-export const etcdServerOperations: OperationsByPath = {
+export const etcdServerOperations = defineOperations({
   '/v1/servers': {
     GET: {
       roles: ['reader'],
@@ -20,7 +16,6 @@ export const etcdServerOperations: OperationsByPath = {
       summary: 'Lists the servers and their etcd members. It works without a majority.',
       description:
         'Each member is asked now, so the request takes 2 to 4 s if one is silent. If musterd has not read etcd since it started, it knows no revocations, and accepts every unexpired certificate of the cluster. A server checks its own `health` every 10 s, and stores a new report when a state changes, or a size changes by a tenth and by 4 MiB. While etcd accepts no writes, the servers ask each other for their reports.',
-      responses: { 200: serversResponse },
       handle: async (_, { servers }) => {
         const survey = (await servers?.look()) ?? { servers: [] };
         const isManaged = servers?.isManaged ?? false;
@@ -33,7 +28,6 @@ export const etcdServerOperations: OperationsByPath = {
       roles: ['reader'],
       summary: 'Returns the current or next restart or defragmentation of etcd.',
       description: 'The status is 409 on a worker, and with an external etcd.',
-      responses: { 200: etcdMaintenanceResponse },
       errors: ['not-now'],
       handle: async (_, context) => renderPlan(await maintainerOf(context).plan()),
     },
@@ -42,7 +36,6 @@ export const etcdServerOperations: OperationsByPath = {
         'Starts the next maintenance of etcd (202), even if that stops units with `OnPartition=stop`.',
       description:
         'The status is 200 if nothing is due, and 409 if the work is blocked, on a worker, and with an external etcd.',
-      responses: { 200: etcdMaintenanceResponse, 202: etcdMaintenanceResponse },
       errors: ['not-now', 'store-full'],
       handle: async ({ req, res }, context) => {
         const plan = await maintainerOf(context).confirm();
@@ -50,11 +43,11 @@ export const etcdServerOperations: OperationsByPath = {
           throw new RequestError('not-now', `etcd cannot be maintained now: ${plan.why}`);
         if (plan.type === 'give') addAuditFields(req, { machine: plan.machine, work: plan.work });
         const body = renderPlan(plan.type === 'give' ? { ...plan, type: 'busy' } : plan);
-        sendJson(res, body.next === null ? 200 : 202, body);
+        return sendJson(res, body.next === null ? 200 : 202, body);
       },
     },
   },
-};
+});
 
 const states = { give: 'due', end: 'due', busy: 'working' } as const;
 

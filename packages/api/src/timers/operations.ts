@@ -8,17 +8,15 @@ import {
 } from '@muster/core';
 import type { ClusterSnapshot, TimerJobRun, Unit } from '@muster/core';
 import type { TimersBody } from '@muster/protocol';
-import { timersResponse } from '@muster/protocol/schemas/timer-responses';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 
 type Row = TimersBody['timers'][number];
 
-export const timerOperations: OperationsByPath = {
+export const timerOperations = defineOperations({
   '/v1/timers': {
     GET: snapshotGetOperation(
       'Lists the timers, with their next and last runs.',
-      timersResponse,
       (snapshot, _, context) => ({
         revision: snapshot.revision,
         timers: [...snapshot.units.values()]
@@ -28,7 +26,7 @@ export const timerOperations: OperationsByPath = {
       }),
     ),
   },
-};
+});
 
 function rowsOf(snapshot: ClusterSnapshot, { name, hash }: Unit, now: number): Row[] {
   const history = mergeTimerHistory(snapshot, name, now);

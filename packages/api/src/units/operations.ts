@@ -19,9 +19,6 @@ import type {
   WaitProgressLine,
 } from '@muster/protocol';
 import { incrementalListQuery } from '@muster/protocol/schemas/queries';
-import * as requests from '@muster/protocol/schemas/requests';
-import * as schemas from '@muster/protocol/schemas/unit-responses';
-import { waitProgressLine } from '@muster/protocol/schemas/wait-line';
 import { addAuditUnits } from '../http/audit.ts';
 import { sendJson, jsonLines } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -29,7 +26,7 @@ import { readJson } from '../http/request-body.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { incrementalListHandler, snapshotRead } from '../lists/list-handlers.ts';
 import { etcdOutageField, snapshotForRequest } from '../lists/list-snapshot.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import {
   readDestroyRequest,
   readPlanRequest,
@@ -57,13 +54,12 @@ const unitErrors = [
   'unit-file-syntax',
 ] as const;
 
-export const unitOperations: OperationsByPath = {
+export const unitOperations = defineOperations({
   '/v1/units': {
     GET: {
       roles: ['reader'],
       summary: 'Lists all units.',
       query: incrementalListQuery,
-      responses: { 200: schemas.unitsResponse },
       handle: incrementalListHandler('units', listRowKeyFunctions.units, (s): UnitsBody => ({
         revision: s.revision,
         units: renderUnits(s),
@@ -72,8 +68,6 @@ export const unitOperations: OperationsByPath = {
     POST: {
       deployers: 'unit-states',
       summary: 'Creates or changes units. If one is refused, nothing is stored.',
-      body: requests.unitsWriteRequest,
-      responses: { 200: schemas.unitsWrittenResponse },
       errors: [...unitErrors, 'restore-held'],
       handle: async (exchange, context) => {
         const requests = readUnitsRequest(await readJson(exchange));
@@ -85,8 +79,6 @@ export const unitOperations: OperationsByPath = {
     POST: {
       deployers: 'unit-names',
       summary: 'Destroys units. Unknown names are not an error.',
-      body: requests.destroyRequest,
-      responses: { 200: schemas.unitsDestroyedResponse },
       errors: ['restore-held'],
       handle: async (exchange, context) => {
         const names = readDestroyRequest(await readJson(exchange));
@@ -100,7 +92,6 @@ export const unitOperations: OperationsByPath = {
     GET: {
       deployers: 'unit',
       summary: 'Returns a unit with its file, assignments and states.',
-      responses: { 200: schemas.unitDetailResponse },
       errors: ['not-found'],
       handle: async (exchange, { units }) => {
         const name = unitNameInPath(exchange);
@@ -115,20 +106,17 @@ export const unitOperations: OperationsByPath = {
     },
     PUT: {
       summary: 'Creates (201) or changes a unit.',
-      body: requests.putUnitRequest,
-      responses: { 200: schemas.unitWriteResult, 201: schemas.unitWriteResult },
       errors: [...unitErrors, 'restore-held'],
       handle: async (exchange, context) => {
         const request = readUnitRequest(await readJson(exchange), unitNameInPath(exchange));
         const [result] = await writeRequests([request], exchange, context);
         if (result === undefined || result.result === 'conflict') throw busy(request.name);
-        sendJson(exchange.res, result.result === 'created' ? 201 : 200, result);
+        return sendJson(exchange.res, result.result === 'created' ? 201 : 200, result);
       },
     },
     DELETE: {
       deployers: 'unit',
       summary: 'Destroys a unit.',
-      responses: { 200: schemas.destroyResult },
       errors: ['conflict', 'not-found', 'restore-held'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
@@ -144,7 +132,6 @@ export const unitOperations: OperationsByPath = {
     GET: {
       ...snapshotRead,
       summary: 'Explains why a unit is on its machines, or on none.',
-      responses: { 200: schemas.placementExplainResponse },
       errors: ['not-found'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
@@ -159,7 +146,6 @@ export const unitOperations: OperationsByPath = {
       roles: ['reader'],
       summary: 'Lists the state of every instance, and the pending units.',
       query: incrementalListQuery,
-      responses: { 200: schemas.unitStatesResponse },
       handle: incrementalListHandler(
         'states',
         listRowKeyFunctions.states,
@@ -174,8 +160,6 @@ export const unitOperations: OperationsByPath = {
     POST: {
       isReadOnly: true,
       summary: 'Returns what `POST /v1/units` would do. Nothing is written.',
-      body: requests.unitsDryRunRequest,
-      responses: { 200: schemas.unitsDryRunResponse },
       errors: unitErrors,
       handle: async (exchange, context) => {
         const request = readPlanRequest(await readJson(exchange));
@@ -190,13 +174,10 @@ export const unitOperations: OperationsByPath = {
       summary: 'Waits until units have reached a state.',
       description:
         'Each line of the response is one JSON object. The last is `end`, or `error` if the wait was interrupted; an outage of etcd does not end it. A unit is launched when it is active and passes its health check, or has finished successfully, on all its machines. Send `rolling: true` if a write result had `isRolling`, or else `rolling: false` if one had `failedChange`.',
-      body: requests.waitRequest,
-      responses: { 200: waitProgressLine },
-      contentType: 'application/x-ndjson',
       handle: postWait,
     },
   },
-};
+});
 
 async function writeRequests(
   requests: readonly UnitWriteRequest[],
@@ -219,7 +200,10 @@ function busy(name: string): RequestError {
   return new RequestError('conflict', `unit "${name}" is being changed by others, try again`);
 }
 
-async function batchResponse({ units }: ApiContext, results: readonly { revision: number }[]) {
+async function batchResponse<Result extends { revision: number }>(
+  { units }: ApiContext,
+  results: readonly Result[],
+) {
   const revision = results.reduce((max, result) => Math.max(max, result.revision), 0);
   return { revision, units: results, ...(await restoreHoldField(units)) };
 }

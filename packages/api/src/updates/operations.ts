@@ -6,7 +6,6 @@ import { actOnPackageRollout } from '@muster/control/updates/write-packages';
 import { previewReboot, requestReboot } from '@muster/control/updates/write-reboot';
 import { writePackageSkips } from '@muster/control/updates/write-skips';
 import type { ClusterSnapshot } from '@muster/core';
-import { drainProgressResponse } from '@muster/protocol/schemas/move-responses';
 import { listFreshnessQuery, rebootQuery } from '@muster/protocol/schemas/queries';
 import { drainRequest } from '@muster/protocol/schemas/requests';
 import * as schemas from '@muster/protocol/schemas/update-schemas';
@@ -16,16 +15,15 @@ import { writeContextOf } from '../http/write-context.ts';
 import { sendList, sendSnapshotBody, snapshotRead } from '../lists/list-handlers.ts';
 import { snapshotForRequest, etcdOutageField } from '../lists/list-snapshot.ts';
 import { validateBody, validateQuery, readValidJson } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
 
-export const osUpdateOperations: OperationsByPath = {
+export const osUpdateOperations = defineOperations({
   '/v1/machines/{id}/reboot': {
     GET: {
       roles: ['reader'],
       summary: 'Returns what a reboot would do, and what would keep it from starting.',
       query: Type.Object({ ...listFreshnessQuery.properties, ...rebootQuery.properties }),
-      responses: { 200: drainProgressResponse },
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
         const { force, with: others = '' } = validateQuery(rebootQuery, exchange.query);
@@ -33,14 +31,12 @@ export const osUpdateOperations: OperationsByPath = {
         const snapshot = await snapshotForRequest(exchange, context);
         const writer = writeContextOf(exchange, context);
         const body = await previewReboot(context, writer, snapshot, asked);
-        await sendSnapshotBody(exchange, context, body);
+        return sendSnapshotBody(exchange, context, body);
       },
     },
     PUT: {
       changesUnits: true,
       summary: 'Drains, reboots and checks a machine (202). Uncordoning it cancels this.',
-      body: drainRequest,
-      responses: { 202: schemas.rebootBegunResponse },
       errors: ['conflict', 'not-now', 'older-version', 'store-full'],
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
@@ -53,7 +49,6 @@ export const osUpdateOperations: OperationsByPath = {
     GET: {
       ...snapshotRead,
       summary: 'Lists which machines need a reboot, their progress, and what they wait for.',
-      responses: { 200: schemas.osUpdatesResponse },
       handle: async (exchange, context) => {
         const { access, units, clock, explainer } = context;
         const isNeeded = concernsEtcd(await snapshotForRequest(exchange, context));
@@ -68,15 +63,13 @@ export const osUpdateOperations: OperationsByPath = {
         const body = renderOsUpdates(snapshot, explainer, now);
         const absent = renderAbsentUpdateRows(snapshot, holders, body);
         const outdated = renderOutdatedUnits(snapshot);
-        await sendList(exchange, toJsonBuffer({ ...body, absent, outdated, ...silence }));
+        return sendList(exchange, toJsonBuffer({ ...body, absent, outdated, ...silence }));
       },
     },
   },
   '/v1/updates/{group}': {
     PATCH: {
       summary: 'Turns the OS updates of a group on, changes their settings, or pauses them.',
-      body: schemas.updateGroupPatch,
-      responses: { 200: schemas.updateGroupResponse },
       errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
       handle: async (exchange, context) => {
         const patch = await readValidJson(exchange, schemas.updateGroupPatch);
@@ -85,7 +78,6 @@ export const osUpdateOperations: OperationsByPath = {
     },
     DELETE: {
       summary: 'Turns the OS updates of a group off, so that its machines reboot only on request.',
-      responses: { 200: schemas.updateGroupResponse },
       errors: ['conflict', 'not-found'],
       handle: (exchange, context) =>
         writeUpdateGroup(writeContextOf(exchange, context), groupOf(exchange), null),
@@ -95,8 +87,6 @@ export const osUpdateOperations: OperationsByPath = {
     POST: {
       changesUnits: true,
       summary: "Starts, accepts, abandons or undoes the rollout of a group's package updates.",
-      body: schemas.packageActionRequest,
-      responses: { 200: schemas.packageActionResponse },
       errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
       handle: async (exchange, context) => {
         const { action } = await readValidJson(exchange, schemas.packageActionRequest);
@@ -107,8 +97,6 @@ export const osUpdateOperations: OperationsByPath = {
   '/v1/updates/{group}/skips': {
     POST: {
       summary: 'Leaves the pending versions of source packages out, or allows them again.',
-      body: schemas.packageSkipRequest,
-      responses: { 200: schemas.packageSkipsResponse },
       errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
       handle: async (exchange, context) => {
         const request = await readValidJson(exchange, schemas.packageSkipRequest);
@@ -116,7 +104,7 @@ export const osUpdateOperations: OperationsByPath = {
       },
     },
   },
-};
+});
 
 function groupOf({ params }: HttpExchange): string {
   return validateBody(schemas.updateGroupName, params['group'], 'the name of a group');

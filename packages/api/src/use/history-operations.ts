@@ -8,19 +8,18 @@ import * as schemas from '@muster/protocol/schemas/history-schemas';
 import type { HttpExchange } from '../http/exchange.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { validateQuery } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { machineIdInPath, projectInPath } from '../v1/read-request.ts';
 
 const rounds = perServer(() => new StreamLimit(20, 'requests for the history of machines'));
 
-export const historyOperations: OperationsByPath = {
+export const historyOperations = defineOperations({
   '/v1/projects/{project}/use-history': {
     GET: {
       roles: ['reader'],
       deployers: 'project',
       summary: "Returns the last 24 hours of a project's CPU and memory.",
       description: 'All machines are asked now. Each has sampled since its musterd started.',
-      responses: { 200: schemas.usageHistoryResponse },
       errors: ['not-found', 'too-many-streams'],
       handle: (exchange, context) => rounds(context).run(() => projectHistory(exchange, context)),
     },
@@ -30,7 +29,6 @@ export const historyOperations: OperationsByPath = {
       roles: ['reader'],
       summary: "Returns the last 24 hours of a machine's CPU, memory and disks.",
       description: 'Deployers are refused, because the figures include other projects.',
-      responses: { 200: schemas.usageHistoryResponse },
       errors: ['too-many-streams'],
       handle: (exchange, context) => rounds(context).run(() => machineHistory(exchange, context)),
     },
@@ -40,7 +38,6 @@ export const historyOperations: OperationsByPath = {
       roles: ['server'],
       summary: "Returns this machine's samples of the last 24 hours.",
       query: schemas.localHistoryQuery,
-      responses: { 200: schemas.localHistoryResponse },
       isLocal: true,
       handle: ({ query }, context) => {
         const { until, project } = validateQuery(schemas.localHistoryQuery, query);
@@ -52,7 +49,6 @@ export const historyOperations: OperationsByPath = {
     GET: {
       roles: ['reader'],
       summary: 'Asks a machine for its system, its last upgrade, and the backups that it has made.',
-      responses: { 200: schemas.machineDetailsResponse },
       errors: ['too-many-streams'],
       handle: (exchange, context) => rounds(context).run(() => machineDetails(exchange, context)),
     },
@@ -61,12 +57,11 @@ export const historyOperations: OperationsByPath = {
     GET: {
       roles: ['server'],
       summary: "Returns this machine's system, its last upgrade, and the backups that it has made.",
-      responses: { 200: schemas.localDetailsResponse },
       isLocal: true,
       handle: (_, context) => localDetails(context),
     },
   },
-};
+});
 
 async function projectHistory(exchange: HttpExchange, context: ApiContext) {
   const project = projectInPath(exchange);

@@ -9,23 +9,15 @@ import {
   localUsageSample,
   machinesToPollForUsage,
 } from '@muster/control/use/collect-usage';
-import {
-  copyTrafficResponse,
-  localTrafficResponse,
-  trafficQuery,
-  trafficResponse,
-  usageCountersResponse,
-  usageQuery,
-  usageResponse,
-} from '@muster/protocol/schemas/use-schemas';
+import { trafficQuery, usageQuery } from '@muster/protocol/schemas/use-schemas';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { validateQuery } from '../v1/check-body.ts';
-import type { OperationsByPath } from '../v1/openapi.ts';
+import { defineOperations } from '../v1/define-operations.ts';
 import { historyOperations } from './history-operations.ts';
 
 const rounds = perServer(() => new StreamLimit(20, 'requests for the use of units'));
 
-export const usageOperations: OperationsByPath = {
+export const usageOperations = defineOperations({
   '/v1/use': {
     GET: {
       roles: ['reader'],
@@ -33,7 +25,6 @@ export const usageOperations: OperationsByPath = {
       description:
         'The machines are asked now, 32 at a time. A rate is the difference between two responses, divided by the difference in `at`.',
       query: usageQuery,
-      responses: { 200: usageResponse },
       errors: ['not-found', 'too-many-streams'],
       handle: ({ query, signal }, context) =>
         rounds(context).run(async () => {
@@ -47,7 +38,6 @@ export const usageOperations: OperationsByPath = {
     GET: {
       roles: ['server'],
       summary: "Returns the counters of this machine's units.",
-      responses: { 200: usageCountersResponse },
       isLocal: true,
       errors: ['systemd-unavailable'],
       handle: (_, context) => localUsageSample(context),
@@ -61,7 +51,6 @@ export const usageOperations: OperationsByPath = {
       description:
         'The ingress machines are asked now. Each has counted since its musterd started.',
       query: trafficQuery,
-      responses: { 200: trafficResponse },
       errors: ['too-many-streams'],
       handle: ({ query, signal }, context) =>
         rounds(context).run(async () => {
@@ -76,7 +65,6 @@ export const usageOperations: OperationsByPath = {
       roles: ['server'],
       summary: "Returns the traffic of this machine's proxy, by route.",
       query: trafficQuery,
-      responses: { 200: localTrafficResponse },
       isLocal: true,
       handle: ({ query }, context) =>
         localRouteTraffic(context, validateQuery(trafficQuery, query)),
@@ -86,9 +74,8 @@ export const usageOperations: OperationsByPath = {
     GET: {
       roles: ['server'],
       summary: "Returns the traffic of this machine's proxy, by instance.",
-      responses: { 200: copyTrafficResponse },
       isLocal: true,
       handle: (_, context) => localCopyTraffic(context),
     },
   },
-};
+});

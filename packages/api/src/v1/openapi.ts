@@ -32,11 +32,8 @@ export interface Operation extends EndpointAccessRule {
   readonly errors?: readonly ErrorCode[];
   /** The response is about this musterd only, and needs no etcd. */
   readonly isLocal?: true;
-  /**
-   * Returns the body, which is sent as JSON with the lowest status of `responses`. A handler that
-   * sends the response itself returns nothing.
-   */
-  readonly handle: (exchange: HttpExchange, context: ApiContext) => object | Promise<object | void>;
+  /** Its result has the type of the response where it is declared, see `defineOperations`. */
+  readonly handle: (exchange: HttpExchange, context: ApiContext) => unknown;
 }
 
 /** The operations by path and HTTP method. Parts of a path in braces are parameters. */

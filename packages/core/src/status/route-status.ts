@@ -18,7 +18,10 @@ import type { CertificateStatus } from './certificate-status.ts';
 import { proxyStatus } from './proxy-status.ts';
 import type { ProxyStatus } from './proxy-status.ts';
 
-export interface RouteStatus extends RoutePath, Pick<RouteHost, 'host' | 'project'> {
+export interface RouteStatus
+  extends
+    Pick<RoutePath, 'path' | 'isPlain' | 'auth' | 'allow' | 'redirectTo'>,
+    Pick<RouteHost, 'host' | 'project'> {
   /** The route as written in `Route=`, without the port. */
   readonly name: string;
   /** The units that serve the route. Instances are listed as their template. */
