@@ -349,6 +349,8 @@ function describeChange(change: ChangeBatch['changes'][number]): string {
       return `loss of ${change.machine}${what(change)}`;
     case 'maintenance':
       return `maintenance of ${change.machine}${what(change)}`;
+    case 'firewall':
+    case 'encryption':
     case 'restore':
     case 'updates':
     case 'packages':
