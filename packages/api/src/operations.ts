@@ -1,4 +1,4 @@
-import type { ApiContext, PrometheusExporter } from '@muster/control/common/context';
+import type { ControlContext, PrometheusExporter } from '@muster/control/common/context';
 import { recordVersion } from '@muster/core';
 import type { VersionBody } from '@muster/protocol';
 import { accessOperations } from './access/operations.ts';
@@ -104,7 +104,7 @@ export const apiOperations: OperationsByPath = {
 };
 
 /** Creates all routes under `/v1`, and `/metrics`. */
-export function createApiRoutes(context: ApiContext): readonly ApiRoute[] {
+export function createApiRoutes(context: ControlContext): readonly ApiRoute[] {
   const routes = Object.entries(apiOperations).map(([path, operations]) => ({
     path,
     methods: mapEntries(operations, ({ handle, responses }) => async (exchange: HttpExchange) => {

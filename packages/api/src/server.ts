@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers } from '@muster/control/common/peers';
@@ -27,7 +27,7 @@ import { ListenerSet } from './listen/listener-set.ts';
 import type { ListenOptions } from './listen/listener-set.ts';
 import { apiOperations, createApiRoutes } from './operations.ts';
 
-export interface ApiServerOptions extends Omit<ApiContext, 'peers'> {
+export interface ApiServerOptions extends Omit<ControlContext, 'peers'> {
   /** If absent, other machines are called over plain HTTP. */
   readonly peers?: Peers;
   readonly log: Log;

@@ -1,6 +1,6 @@
 import { createApiServer, formatListenAddress } from '@muster/api';
 import type { ApiServer, ApiServerOptions, InheritedSocket } from '@muster/api';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers, TlsMaterial } from '@muster/control/common/peers';
 import { collectCopyTraffic } from '@muster/control/use/collect-traffic';
@@ -27,7 +27,7 @@ export class DaemonApi {
   lacksSockets = false;
   readonly server: ApiServer;
   /** The parts of musterd for calls of the control plane that come from no request. */
-  readonly control: ApiContext & ClockAndLog;
+  readonly control: ControlContext & ClockAndLog;
   #tls: TlsMaterial | null = null;
 
   constructor(options: DaemonApiOptions) {

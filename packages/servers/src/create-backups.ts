@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { ReconcileLoop } from '@muster/core';
 import type { Log, UnitRegistry } from '@muster/core';
@@ -37,7 +37,7 @@ export interface BackupApiDependencies extends StoreOptions {
 }
 
 interface FullBackups {
-  readonly apiOptions: Pick<ApiContext, 'backups' | 'claimBackupStorage'>;
+  readonly apiOptions: Pick<ControlContext, 'backups' | 'claimBackupStorage'>;
   /** Returns the loop that copies backups to the backup storage. Only servers have it. */
   readonly createOffsiteLoop?: (units: UnitRegistry, isLeading: () => boolean) => ReconcileLoop;
 }

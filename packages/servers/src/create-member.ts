@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { ReconcileLoop, untilAborted } from '@muster/core';
 import { currentListenAddress, serviceUrl, writeMembership } from '@muster/host';
 import type { ComponentContext, Membership } from '@muster/host';
@@ -27,7 +27,7 @@ const deniedReason =
 /** The background loops and API hooks of a machine that `musterctl init` or `join` has set up. */
 export interface MembershipComponent {
   readonly apiOptions: Pick<
-    ApiContext,
+    ControlContext,
     'access' | 'backups' | 'claimBackupStorage' | 'localStore' | 'machinesInOutage'
   >;
   readonly notices: Pick<RestoreNoticeService, 'begin' | 'objection'>;

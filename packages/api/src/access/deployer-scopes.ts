@@ -7,7 +7,7 @@ import {
   wasUnitOnMachine,
 } from '@muster/control/access/deployer-rights';
 import { budgetBytesPerWrite, DeployerWriteBudgets } from '@muster/control/access/hourly-budgets';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { NotFoundError } from '@muster/core';
 import type { ClusterSnapshot, UnitRegistry } from '@muster/core';
@@ -65,7 +65,7 @@ export class DeployerGate {
   readonly #units: UnitRegistry;
   readonly #budgets: DeployerWriteBudgets;
 
-  constructor({ units, clock }: ApiContext) {
+  constructor({ units, clock }: ControlContext) {
     this.#units = units;
     this.#budgets = new DeployerWriteBudgets(clock);
   }

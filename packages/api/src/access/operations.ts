@@ -3,7 +3,7 @@ import { revokeCertificates } from '@muster/control/access/revoke';
 import { serverApiUrls, serversOnlyMessage } from '@muster/control/common/cluster-access';
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
 import { perServer } from '@muster/control/common/context';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { ConflictError, NotFoundError } from '@muster/core';
 import type { Identity } from '@muster/core';
@@ -25,7 +25,7 @@ type Action<Body> = (
   exchange: HttpExchange,
   access: ClusterAuthServices,
   origin: RequesterAndTime,
-  context: ApiContext,
+  context: ControlContext,
 ) => Promise<Body>;
 
 /** Returns a handler that only a server of a cluster with a CA carries out. */
@@ -136,7 +136,7 @@ async function postToken(
   exchange: HttpExchange,
   access: ClusterAuthServices,
   origin: RequesterAndTime,
-  { units }: ApiContext,
+  { units }: ControlContext,
 ): Promise<NewTokenBody> {
   const request = await readValidJson(exchange, schemas.createTokenRequest);
   const { role, project, name = null, validSeconds } = request;

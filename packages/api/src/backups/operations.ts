@@ -1,5 +1,5 @@
 import { perServer } from '@muster/control/common/context';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { backupQuery } from '@muster/protocol/schemas/backup-schemas';
 import { addAuditFields } from '../http/audit.ts';
@@ -26,7 +26,7 @@ export const backupOperations = defineOperations({
   },
 });
 
-async function sendBackup(exchange: HttpExchange, context: ApiContext): Promise<void> {
+async function sendBackup(exchange: HttpExchange, context: ControlContext): Promise<void> {
   const { req, res, query, signal } = exchange;
   const { clock, backups: source } = context;
   const { files = 'all' } = validateQuery(backupQuery, query);

@@ -1,5 +1,5 @@
 import { setBackupStorage } from '@muster/control/backups/set-storage';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import { syncBackupSecrets } from '@muster/control/credentials/backup-secrets';
 import { ConflictError, InvalidInputError } from '@muster/core';
@@ -65,7 +65,7 @@ function requestBackup({ backupStorage }: UnitRegistry): Promise<Revision | null
 }
 
 /** Updates the secrets of the projects. If this process dies before that, the leader does it. */
-async function finishWrite({ units, clock }: ApiContext, revision: Revision | null) {
+async function finishWrite({ units, clock }: ControlContext, revision: Revision | null) {
   if (revision === null)
     throw new ConflictError('the backup storage is being changed by others, try again');
   const snapshot = await (await units.cluster()).atLeast(revision, viewCatchUpTimeoutMs);

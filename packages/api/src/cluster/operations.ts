@@ -1,6 +1,6 @@
 import { writeSchedulerPolicy } from '@muster/control/cluster/write-policy';
 import { beginRebalance, stopRebalance } from '@muster/control/cluster/write-rebalance';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { renderCluster, renderRebalance } from '@muster/control/render/render';
 import { renderRollingUpdates } from '@muster/control/render/rolling-updates';
@@ -82,7 +82,7 @@ const quorumCheckDelayMs = 1000;
  * Waits for the first read of the cluster, but fails early if etcd has lost its quorum.
  * @throws {StoreUnavailableError}
  */
-async function untilClusterIsRead({ units, servers, clock }: ApiContext): Promise<void> {
+async function untilClusterIsRead({ units, servers, clock }: ControlContext): Promise<void> {
   if (servers?.isManaged !== true) return;
   const over = new AbortController();
   const read = units.cluster().finally(() => over.abort());

@@ -1,4 +1,4 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import { isLoadedByProxies, mayFetchCredential } from '@muster/control/credentials/credential-uses';
@@ -151,7 +151,7 @@ async function readValue(
   );
 }
 
-async function ownName(exchange: HttpExchange, { units }: ApiContext): Promise<string> {
+async function ownName(exchange: HttpExchange, { units }: ControlContext): Promise<string> {
   const [name, { project }] = [nameIn(exchange), exchange.caller];
   if (project !== undefined)
     assertCredentialUsedOnlyByProject((await units.cluster()).snapshot(), project, name);

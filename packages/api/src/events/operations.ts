@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { perServer } from '@muster/control/common/context';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { compileGlob, HistoryCompactedError, InvalidInputError, MusterError } from '@muster/core';
 import type { ChangeBatch, Clock, HistoryQuery } from '@muster/core';
 import { eventTypes, formatSse, sseKeepAlive, sseRetry } from '@muster/protocol';
@@ -37,7 +37,7 @@ export const eventOperations = defineOperations({
 
 async function streamEvents(
   exchange: HttpExchange,
-  { units, clock }: ApiContext,
+  { units, clock }: ControlContext,
   { after, follow, isWanted }: EventsRequest,
 ): Promise<void> {
   const { req, res, signal } = exchange;
@@ -246,7 +246,7 @@ function single(query: URLSearchParams, name: string): string | null {
 }
 
 /** Serves the events of the cluster as server-sent events. */
-async function serve(exchange: HttpExchange, context: ApiContext): Promise<void> {
+async function serve(exchange: HttpExchange, context: ControlContext): Promise<void> {
   const { req, res, query } = exchange;
   const header = req.headers['last-event-id'];
   const request = readEventsRequest(query, typeof header === 'string' ? header : undefined);

@@ -1,7 +1,7 @@
 import { maxGzippedManifestBytes, gzipManifest, gunzipManifest } from '@muster/client';
 import { budgetBytesPerBundleEntry } from '@muster/control/access/hourly-budgets';
 import { perServer } from '@muster/control/common/context';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { tryMachinesInOrder } from '@muster/control/files/ask-machines';
 import type { BundleOperation } from '@muster/control/files/ask-machines';
@@ -35,7 +35,7 @@ import { defineOperations } from '../v1/define-operations.ts';
 import type { Handler } from '../v1/define-operations.ts';
 
 /** One request about the content of a bundle. */
-interface BundleRequest extends ApiContext {
+interface BundleRequest extends ControlContext {
   readonly exchange: HttpExchange;
   readonly signal: AbortSignal;
   readonly transfer: BinaryTransfer;

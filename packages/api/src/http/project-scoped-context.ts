@@ -1,7 +1,7 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import type { HttpExchange } from './exchange.ts';
 
-type Readers = Pick<ApiContext, 'inspector' | 'confinedTo'>;
+type Readers = Pick<ControlContext, 'inspector' | 'confinedTo'>;
 
 /**
  * Returns a context that limits reads of a status or journal to a deployer's project. The project

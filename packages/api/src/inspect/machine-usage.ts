@@ -1,4 +1,4 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import type { UnitUsage } from '@muster/core';
 import type { MachineUsageBody } from '@muster/protocol';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -8,7 +8,7 @@ const sampleMs = 500;
 
 export async function serveLocalUsage(
   { signal }: HttpExchange,
-  { inspector, clock, self, ownUnits = () => [] }: ApiContext,
+  { inspector, clock, self, ownUnits = () => [] }: ControlContext,
 ): Promise<MachineUsageBody> {
   // The kernel also counts the units in a slice as usage of the slice.
   const units = ownUnits().filter((name) => !name.endsWith('.slice'));

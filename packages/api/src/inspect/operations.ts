@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { perServer } from '@muster/control/common/context';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { NotFoundError } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
@@ -95,7 +95,7 @@ export const systemdQueryOperations = defineOperations({
 async function inspectUnit(
   what: 'status' | 'journal',
   exchange: HttpExchange,
-  context: ApiContext,
+  context: ControlContext,
 ): Promise<void> {
   const name = unitNameInPath(exchange);
   const query = readJournalQuery(exchange.query);
@@ -115,7 +115,7 @@ async function inspectUnit(
 async function inspectLocalUnit(
   what: 'status' | 'journal',
   exchange: HttpExchange,
-  context: ApiContext,
+  context: ControlContext,
 ): Promise<void> {
   const { inspector } = projectScopedContext(context, exchange);
   const name = unitNameInPath(exchange);

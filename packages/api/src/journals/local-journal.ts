@@ -1,4 +1,4 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { MusterError } from '@muster/core';
 import { splitLines } from '@muster/protocol';
 import { localJournalQuery } from '@muster/protocol/schemas/journal-schemas';
@@ -11,7 +11,7 @@ export const maxJournalEntryLength = 1024 ** 2;
 
 /** Yields this machine's part of a merged journal, as lines of the type `LocalJournalLine`. */
 export async function* streamLocalJournal(
-  { inspector, clock }: ApiContext,
+  { inspector, clock }: ControlContext,
   search: URLSearchParams,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {

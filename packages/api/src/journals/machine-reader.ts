@@ -1,5 +1,5 @@
 import { isTooOld } from '@muster/client';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { matchesSchema } from '@muster/control/common/matches-schema';
 import { apiUrlOf, getFromPeer } from '@muster/control/common/peers';
@@ -26,7 +26,7 @@ export interface SizedJournalLine {
 }
 
 export interface JournalReadContext {
-  readonly context: ApiContext;
+  readonly context: ControlContext;
   readonly request: MergedJournalRequest;
   /** When the client first asked, in ms since the epoch. */
   readonly beganAt: number;
@@ -231,7 +231,7 @@ interface Question {
 
 /** Yields one machine's journal lines with their lengths. Throws if they are incomplete. */
 async function* readMachineJournal(
-  context: ApiContext,
+  context: ControlContext,
   question: Question,
 ): AsyncGenerator<{ readonly line: LocalJournalLine; readonly size: number }> {
   const { machine, search, signal } = question;
@@ -252,7 +252,7 @@ async function* readMachineJournal(
 }
 
 async function* remoteJournal(
-  context: ApiContext,
+  context: ControlContext,
   { machine, search, signal }: Question,
 ): AsyncGenerator<Uint8Array> {
   const { units, clock } = context;

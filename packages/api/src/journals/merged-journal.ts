@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { InvalidInputError, MusterError } from '@muster/core';
 import type { Clock, ClusterSnapshot } from '@muster/core';
 import type { JournalLine, MergedJournalRequest } from '@muster/protocol';
@@ -18,7 +18,7 @@ const rescanIntervalMs = 500;
  * @param signal - ends the readers, so it has to abort when the caller stops reading
  */
 export async function* streamMergedJournal(
-  context: ApiContext,
+  context: ControlContext,
   request: MergedJournalRequest,
   signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {

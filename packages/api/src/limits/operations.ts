@@ -1,4 +1,4 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { decideProjectLimits } from '@muster/control/limits/decide-limits';
 import { renderAllLimits } from '@muster/control/limits/render-limits';
@@ -51,7 +51,7 @@ export const limitsOperations = defineOperations({
  * machines, and an older server would drop `connect` with its next change of these limits.
  */
 async function assertServerVersionsKnown(
-  { servers, units, self }: ApiContext,
+  { servers, units, self }: ControlContext,
   project: string,
   request: LimitsRequest,
 ): Promise<void> {

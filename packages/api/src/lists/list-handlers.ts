@@ -1,6 +1,6 @@
 import { promisify } from 'node:util';
 import { gzip } from 'node:zlib';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { getOrCreate } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { ErrorCode } from '@muster/protocol/schemas/error-codes';
@@ -15,10 +15,10 @@ import { etcdOutageField, snapshotForRequest } from './list-snapshot.ts';
 type RenderFor<Body> = (
   snapshot: ClusterSnapshot,
   exchange: HttpExchange,
-  context: ApiContext,
+  context: ControlContext,
 ) => Body;
 
-type Context = Pick<ApiContext, 'units' | 'clock'>;
+type Context = Pick<ControlContext, 'units' | 'clock'>;
 
 /** The common fields of the GET operations that show readers a snapshot of the cluster. */
 export const snapshotRead = { roles: ['reader'], query: listFreshnessQuery } as const;

@@ -1,4 +1,4 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import { waitForView } from '@muster/control/common/wait-for-view';
 import { tryOrNull } from '@muster/core';
@@ -10,7 +10,7 @@ import { readRevisionQuery } from '../v1/read-request.ts';
 /** Returns the snapshot for a list, after any wait for `afterRevision` or `newerThan`. */
 export async function snapshotForRequest(
   { query, signal }: HttpExchange,
-  { units, clock }: Pick<ApiContext, 'units' | 'clock'>,
+  { units, clock }: Pick<ControlContext, 'units' | 'clock'>,
 ): Promise<ClusterSnapshot> {
   const revision = readRevisionQuery(query, 'afterRevision');
   const known = readRevisionQuery(query, 'newerThan');
@@ -22,7 +22,7 @@ export async function snapshotForRequest(
 
 /** Returns the field `silentSince`, in ms since the epoch, during an outage of etcd. Else `{}`. */
 export async function etcdOutageField(
-  context: Pick<ApiContext, 'units'>,
+  context: Pick<ControlContext, 'units'>,
 ): Promise<{ readonly silentSince?: number }> {
   const silentSince = (await context.units.cluster()).silentSince();
   return silentSince === null ? {} : { silentSince };

@@ -1,4 +1,4 @@
-import type { ApiContext, LocalEtcdStatusApi } from '@muster/control/common/context';
+import type { ControlContext, LocalEtcdStatusApi } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import type { LocalEtcdReport } from '@muster/core/recovery';
 import { signedRestoreNotice } from '@muster/protocol/schemas/store-schemas';
@@ -56,7 +56,7 @@ const nothing: Omit<LocalEtcdReport, 'notice'> = {
   data: null,
 };
 
-function storeOf({ localStore }: ApiContext): LocalEtcdStatusApi {
+function storeOf({ localStore }: ControlContext): LocalEtcdStatusApi {
   if (localStore !== undefined) return localStore;
   const message = 'this cluster was not made by "musterctl init", so it has no notices';
   throw new RequestError('no-authority', message);

@@ -1,6 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { revokeCertificates } from '@muster/control/access/revoke';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { assertNoRunningDataOperation } from '@muster/control/machines/data-operation-refusal';
 import {
   machineNamesWithoutEtcd,
@@ -230,6 +230,6 @@ function renderList(s: ClusterSnapshot): MachinesBody {
   return { revision: s.revision, machines: renderMachines(s), absent: renderAbsentMachines(s) };
 }
 
-function setCordon(exchange: HttpExchange, context: ApiContext, request: CordonRequest | null) {
+function setCordon(exchange: HttpExchange, context: ControlContext, request: CordonRequest | null) {
   return writeCordon(writeContextOf(exchange, context), machineIdInPath(exchange), request);
 }

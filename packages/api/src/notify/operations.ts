@@ -1,5 +1,5 @@
 import { assertFeatureSupported } from '@muster/control/common/assert-supported';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { viewCatchUpTimeoutMs } from '@muster/control/common/retry';
 import { checkUnitName, ConflictError, InvalidInputError, succeeds } from '@muster/core';
 import type { AlertSettingsRegistry, ClusterSnapshot, Origin, Revision } from '@muster/core';
@@ -83,7 +83,7 @@ async function readRequest(exchange: HttpExchange): Promise<AlertSettingsPatch> 
   );
 }
 
-async function renderAfterWrite({ units }: ApiContext, revision: Revision | null) {
+async function renderAfterWrite({ units }: ControlContext, revision: Revision | null) {
   if (revision === null)
     throw new ConflictError('somebody else has just changed the notifications: try again');
   const view = await units.cluster();

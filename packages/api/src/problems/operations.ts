@@ -1,5 +1,5 @@
 import { perServer } from '@muster/control/common/context';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import type { ProblemSources } from '@muster/control/problems/find-problems';
 import { stuckRollingUpdates } from '@muster/control/projects/render-projects';
@@ -75,7 +75,7 @@ function isTimeless({ bundles, routes, proxies, states, maintenance }: ClusterSn
 
 function renderProblems(
   { snapshot, now, silentSince, survey, judged: { stuck } }: Omit<Rendered, 'text'>,
-  { explainer, access, backups }: ApiContext,
+  { explainer, access, backups }: ControlContext,
 ): ClusterProblemsBody {
   const all = findClusterProblems({ snapshot, now, silentSince, survey }, explainer, stuck);
   const problems = all
@@ -104,7 +104,7 @@ function renderProblems(
 }
 
 function textOf(
-  context: ApiContext,
+  context: ControlContext,
   snapshot: ClusterSnapshot,
   silentSince: number | null,
   survey: ServerSurvey | undefined,

@@ -1,4 +1,4 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { storeMergedAssets } from '@muster/control/files/merge-assets';
 import type { AssetMerge } from '@muster/control/files/merge-assets';
 import {
@@ -93,7 +93,7 @@ export const projectOperations = defineOperations({
   },
 });
 
-async function readApplyRequest(exchange: HttpExchange, context: ApiContext) {
+async function readApplyRequest(exchange: HttpExchange, context: ControlContext) {
   const request = await readValidJson(exchange, schemas.projectApplyRequest);
   const mergeAssets = (merges: readonly AssetMerge[]) =>
     storeMergedAssets({ ...context, signal: exchange.signal }, merges, exchange.budget);

@@ -1,5 +1,9 @@
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
-import type { ApiContext, ServerHealthSource, WriteContext } from '@muster/control/common/context';
+import type {
+  ControlContext,
+  ServerHealthSource,
+  WriteContext,
+} from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { retryWithSnapshot } from '@muster/control/common/retry';
 import { setCredential } from '@muster/control/credentials/write-credential';
@@ -103,7 +107,7 @@ async function machinesWithOldKeys(access?: ClusterAuthServices): Promise<string
   );
 }
 
-async function postRelease(exchange: HttpExchange, context: ApiContext) {
+async function postRelease(exchange: HttpExchange, context: ControlContext) {
   const request = await readValidJson(exchange, schemas.releaseKeptCopiesRequest);
   const { units, origin } = writeContextOf(exchange, context);
   const snapshot = (await units.cluster()).snapshot();
@@ -124,7 +128,7 @@ async function postRelease(exchange: HttpExchange, context: ApiContext) {
   return { copies } satisfies KeptCopiesReleasedBody;
 }
 
-async function ownKeptFiles({ keptFiles }: ApiContext): Promise<KeptUnitFilesBody> {
+async function ownKeptFiles({ keptFiles }: ControlContext): Promise<KeptUnitFilesBody> {
   const files = [...((await keptFiles?.load()) ?? [])];
   return { files: files.map(([unit, { hash, text }]) => ({ unit, hash, text })) };
 }

@@ -1,4 +1,4 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { renderFailedChanges } from '@muster/control/rolling-updates/change-notes';
 import type { ChangeRetryTarget } from '@muster/control/rolling-updates/plan-retry';
 import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
@@ -38,7 +38,7 @@ export const failedChangeOperations = defineOperations({
   },
 });
 
-async function retry(exchange: HttpExchange, context: ApiContext, target: ChangeRetryTarget) {
+async function retry(exchange: HttpExchange, context: ControlContext, target: ChangeRetryTarget) {
   const body = await retryFailedChange(writeContextOf(exchange, context), target);
   return sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
 }

@@ -1,5 +1,5 @@
 import { ApiError } from '@muster/client';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { peerUnreachableError } from '@muster/control/common/peers';
 import { retryCertificateOrder } from '@muster/control/routes/retry-order';
@@ -52,7 +52,7 @@ export const ingressRouteOperations = defineOperations({
 });
 
 /** Gets the CA's certificate from the leader, because a worker may not read its record in etcd. */
-async function askLeader({ units, peers }: ApiContext): Promise<string | null> {
+async function askLeader({ units, peers }: ControlContext): Promise<string | null> {
   const { leader, machines } = (await units.cluster()).snapshot();
   const url = leader && (machines.get(leader.machine)?.apiUrl ?? leader.apiUrl);
   if (leader === null || url === null) throw unreachable('there is none');

@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import { assertFeatureSupported } from '@muster/control/common/assert-supported';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { peerUnreachableError } from '@muster/control/common/peers';
 import { resolveRunTarget } from '@muster/control/runs/choose-place';
@@ -46,7 +46,7 @@ export const imageOperations = defineOperations({
   },
 });
 
-async function describeImages(exchange: HttpExchange, context: ApiContext) {
+async function describeImages(exchange: HttpExchange, context: ControlContext) {
   const request = await readValidJson(exchange, imageQueryRequest);
   const { unit, near = unit } = request;
   const snapshot = (await context.units.cluster()).snapshot();
@@ -78,7 +78,7 @@ function unitsNamed(snapshot: ClusterSnapshot, name: string): readonly string[] 
 }
 
 /** Reads the secrets that the file names as logins of registries. */
-async function readLogins({ units }: ApiContext, { unit, file }: ImageQuery) {
+async function readLogins({ units }: ControlContext, { unit, file }: ImageQuery) {
   const args = neededImages(parseUnitFile(file), unit, { '%t': '/run' }).flatMap(
     ({ pullArgs }) => pullArgs,
   );
@@ -97,7 +97,7 @@ async function readLogins({ units }: ApiContext, { unit, file }: ImageQuery) {
 }
 
 async function describeOn(
-  context: ApiContext,
+  context: ControlContext,
   machine: string,
   query: Required<ImageQuery>,
   signal: AbortSignal,
@@ -112,7 +112,7 @@ async function describeOn(
 }
 
 async function describeHere(
-  { containers, self }: ApiContext,
+  { containers, self }: ControlContext,
   query: ImageQuery,
   signal: AbortSignal,
 ) {

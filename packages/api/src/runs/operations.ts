@@ -1,4 +1,4 @@
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { chooseCopyForRun } from '@muster/control/runs/choose-place';
 import { connectToRunner } from '@muster/control/runs/reach-runner';
@@ -84,7 +84,7 @@ function targetOf(exchange: HttpExchange): { name: string; only: string | undefi
   return { name, only: validateQuery(execMachineQuery, exchange.query).machine };
 }
 
-async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<void> {
+async function relayRun(exchange: HttpExchange, context: ControlContext): Promise<void> {
   const { name, only: machine } = targetOf(exchange);
   const { origin, signal, units } = writeContextOf(exchange, context);
   assertHttpUpgrade(exchange.req);
@@ -105,7 +105,7 @@ async function relayRun(exchange: HttpExchange, context: ApiContext): Promise<vo
   });
 }
 
-async function assertKnowsExec({ units }: ApiContext, id: string): Promise<void> {
+async function assertKnowsExec({ units }: ControlContext, id: string): Promise<void> {
   const machine = (await units.cluster()).snapshot().machines.get(id);
   if (machine === undefined || knowsFeature(machine, 'exec')) return;
   throw new RequestError(

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Socket } from 'node:net';
 import { ApiError, forwardSocket, isTooOld } from '@muster/client';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { peerUnreachableError } from '@muster/control/common/peers';
 import { chooseCopyForRun } from '@muster/control/runs/choose-place';
@@ -74,7 +74,7 @@ export const portForwardOperations = defineOperations({
 
 async function requestedTarget(
   exchange: HttpExchange,
-  { units }: ApiContext,
+  { units }: ControlContext,
 ): Promise<ForwardTargetBody> {
   const query = validateQuery(forwardQuery, exchange.query);
   return chooseTarget((await units.cluster()).snapshot(), unitNameInPath(exchange), query);
@@ -148,7 +148,7 @@ async function connectOnThisMachine({
 /** Passes the frames on unread, so that pings and flow control work from end to end. */
 async function relay(
   exchange: HttpExchange,
-  context: ApiContext,
+  context: ControlContext,
   target: ForwardTargetBody,
 ): Promise<void> {
   const peer = await peerClientOf(context, target.machine);

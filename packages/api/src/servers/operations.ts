@@ -1,5 +1,5 @@
 import { serversOnlyMessage } from '@muster/control/common/cluster-access';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { quorumStatusOf } from '@muster/core/recovery';
 import type { EtcdMaintenanceDecision } from '@muster/core/recovery';
@@ -58,7 +58,7 @@ function renderPlan(plan: EtcdMaintenanceDecision): EtcdMaintenanceBody {
   return { next: { machine, work, state: states[plan.type], why: null } };
 }
 
-function maintainerOf({ servers, maintenance }: ApiContext) {
+function maintainerOf({ servers, maintenance }: ControlContext) {
   if (maintenance !== undefined) return maintenance;
   const why =
     servers?.isManaged === true

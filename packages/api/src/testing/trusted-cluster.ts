@@ -6,7 +6,7 @@ import path from 'node:path';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { EtcdAccessHooks } from '@muster/control/common/cluster-access';
-import type { ApiContext, ServerHealthSource } from '@muster/control/common/context';
+import type { ControlContext, ServerHealthSource } from '@muster/control/common/context';
 import { createPeers } from '@muster/control/common/peers';
 import type { TlsMaterial } from '@muster/control/common/peers';
 import { isMachineRole, recordVersion } from '@muster/core';
@@ -106,7 +106,7 @@ export class TrustedCluster {
     machineId: string,
     role: MachineRole | null,
     tls: TlsMaterial,
-    more: { readonly servers?: ServerHealthSource } & Pick<ApiContext, 'readDetails'> = {},
+    more: { readonly servers?: ServerHealthSource } & Pick<ControlContext, 'readDetails'> = {},
   ): Promise<Served> {
     const { hooks, registry } = this;
     const access = {

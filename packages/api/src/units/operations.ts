@@ -1,5 +1,5 @@
 import { budgetBytesForUnits } from '@muster/control/access/hourly-budgets';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { renderStates, renderUnitDetail, renderUnits } from '@muster/control/render/render';
 import { destroyUnits } from '@muster/control/units/destroy-units';
@@ -182,7 +182,7 @@ export const unitOperations = defineOperations({
 async function writeRequests(
   requests: readonly UnitWriteRequest[],
   exchange: HttpExchange,
-  context: ApiContext,
+  context: ControlContext,
 ): Promise<readonly UnitWriteResultBody[]> {
   const names = requests.map(({ name }) => name);
   addAuditUnits(exchange.req, names);
@@ -201,7 +201,7 @@ function busy(name: string): RequestError {
 }
 
 async function batchResponse<Result extends { revision: number }>(
-  { units }: ApiContext,
+  { units }: ControlContext,
   results: readonly Result[],
 ) {
   const revision = results.reduce((max, result) => Math.max(max, result.revision), 0);
@@ -210,7 +210,7 @@ async function batchResponse<Result extends { revision: number }>(
 
 const headers = { 'Content-Type': 'application/x-ndjson' };
 
-async function postWait(exchange: HttpExchange, context: ApiContext): Promise<void> {
+async function postWait(exchange: HttpExchange, context: ControlContext): Promise<void> {
   const { res, signal } = exchange;
   const { units, explainer, clock } = context;
   const request = readWaitRequest(await readJson(exchange));

@@ -1,5 +1,5 @@
 import { perServer } from '@muster/control/common/context';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { collectUsageHistory, localUsageHistory } from '@muster/control/use/collect-history';
 import { machinesToPollForUsage } from '@muster/control/use/collect-usage';
@@ -63,7 +63,7 @@ export const historyOperations = defineOperations({
   },
 });
 
-async function projectHistory(exchange: HttpExchange, context: ApiContext) {
+async function projectHistory(exchange: HttpExchange, context: ControlContext) {
   const project = projectInPath(exchange);
   const snapshot = (await context.units.cluster()).snapshot();
   const absent = machinesToPollForUsage(snapshot, { project }).filter(({ presence }) => !presence);
@@ -72,14 +72,14 @@ async function projectHistory(exchange: HttpExchange, context: ApiContext) {
   return collectUsageHistory([...present, ...absent], project, context, exchange.signal);
 }
 
-async function machineHistory(exchange: HttpExchange, context: ApiContext) {
+async function machineHistory(exchange: HttpExchange, context: ControlContext) {
   if (exchange.caller.role === 'deployer')
     throw new RequestError('forbidden', 'a deployer sees only the history of its project');
   const chosen = await machineInPath(exchange, context);
   return collectUsageHistory([chosen], undefined, context, exchange.signal);
 }
 
-async function machineDetails(exchange: HttpExchange, context: ApiContext) {
+async function machineDetails(exchange: HttpExchange, context: ControlContext) {
   const local = () => localDetails(context);
   const question = { path: '/v1/local/details', schema: schemas.localDetailsResponse, local };
   const chosen = await machineInPath(exchange, context);
@@ -92,11 +92,11 @@ async function machineDetails(exchange: HttpExchange, context: ApiContext) {
   return { details: { ...details, backups }, missing };
 }
 
-async function localDetails({ readDetails }: ApiContext) {
+async function localDetails({ readDetails }: ControlContext) {
   return readDetails?.() ?? { system: null, upgradedAt: null, backups: [] };
 }
 
-async function machineInPath(exchange: HttpExchange, { units }: ApiContext) {
+async function machineInPath(exchange: HttpExchange, { units }: ControlContext) {
   const machine = machineIdInPath(exchange);
   return { machine, presence: (await units.cluster()).snapshot().machines.get(machine) };
 }

@@ -1,5 +1,5 @@
 import type { TSchema } from '@sinclair/typebox';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import type { ApiEndpoint, JsonEndpoint, ResponseOf } from '@muster/protocol';
 import { endpoints } from '@muster/protocol/schemas/endpoints';
 import type { EndpointSchemas } from '@muster/protocol/schemas/endpoints';
@@ -7,7 +7,7 @@ import type { HttpExchange, Sent } from '../http/exchange.ts';
 import { mapEntries } from './openapi.ts';
 import type { Operation, OperationsByPath } from './openapi.ts';
 
-export type Handler<Result> = (exchange: HttpExchange, context: ApiContext) => Result;
+export type Handler<Result> = (exchange: HttpExchange, context: ControlContext) => Result;
 
 /**
  * A handler returns the body, which is sent with the endpoint's first status, or the result of the

@@ -1,5 +1,5 @@
 import type { TObject, TSchema } from '@sinclair/typebox';
-import type { ApiContext } from '@muster/control/common/context';
+import type { ControlContext } from '@muster/control/common/context';
 import { groupBy } from '@muster/core';
 import { identityName, tokenId } from '@muster/protocol/schemas/access-schemas';
 import { bundleDigest } from '@muster/protocol/schemas/bundle-schemas';
@@ -33,7 +33,7 @@ export interface Operation extends EndpointAccessRule {
   /** The response is about this musterd only, and needs no etcd. */
   readonly isLocal?: true;
   /** Its result has the type of the response where it is declared, see `defineOperations`. */
-  readonly handle: (exchange: HttpExchange, context: ApiContext) => unknown;
+  readonly handle: (exchange: HttpExchange, context: ControlContext) => unknown;
 }
 
 /** The operations by path and HTTP method. Parts of a path in braces are parameters. */

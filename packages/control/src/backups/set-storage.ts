@@ -7,7 +7,7 @@ import {
   resticLocationOf,
 } from '@muster/core/recovery';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { retryOnConflict } from '../common/retry.ts';
 import { assertOtherPassword, projectsWithBackups } from '../credentials/backup-secrets.ts';
@@ -20,7 +20,7 @@ interface SetStorageRequest {
 
 /** Tests and claims the storage, and only then stores the setting, with a request for a backup. */
 export async function setBackupStorage(
-  { units, claimBackupStorage }: ApiContext,
+  { units, claimBackupStorage }: ControlContext,
   { env, force = false, origin }: SetStorageRequest,
   signal: AbortSignal,
 ): Promise<{ revision: Revision | null; warnings: string[] }> {

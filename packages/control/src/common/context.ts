@@ -98,8 +98,8 @@ export interface PrometheusExporter {
   readonly render: () => Promise<string>;
 }
 
-/** The parts of musterd that the handlers of all features use. */
-export interface ApiContext extends PeerContext {
+/** The parts of musterd that the control plane and the handlers of the API use. */
+export interface ControlContext extends PeerContext {
   readonly units: UnitRegistry;
   readonly inspector: UnitInspector;
   readonly explainer: PlacementExplainer;
@@ -156,8 +156,10 @@ export interface ApiContext extends PeerContext {
  * Returns the getter of a value that each server has once, such as a limit or a cache. The getter
  * needs the very object that a handler was given, because a copy would get a new value.
  */
-export function perServer<T>(create: (context: ApiContext) => T): (context: ApiContext) => T {
-  const values = new WeakMap<ApiContext, T>();
+export function perServer<T>(
+  create: (context: ControlContext) => T,
+): (context: ControlContext) => T {
+  const values = new WeakMap<ControlContext, T>();
   return (context) => getOrCreate(values, context, () => create(context));
 }
 

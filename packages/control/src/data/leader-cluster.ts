@@ -2,7 +2,7 @@ import { CommandFailedError, ConflictError, linkSignals, movesUnderWay } from '@
 import type { ClusterView, DesiredState, Log } from '@muster/core';
 import type { DataCluster } from '@muster/data';
 import type { WaitProgressLine } from '@muster/protocol';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { requestUnitMove } from '../machines/move-unit.ts';
 import { planDataMove } from '../machines/plan-data-move.ts';
@@ -17,7 +17,7 @@ import { planDataRestore } from './plan-data-restore.ts';
 import { storedUnitFile, withoutOperationOf } from './request-operation.ts';
 
 export interface DataOperationContext
-  extends LiveStateOptions, Pick<ApiContext, 'explainer' | 'clock'> {
+  extends LiveStateOptions, Pick<ControlContext, 'explainer' | 'clock'> {
   readonly log: Log;
   readonly machines: DataMachines;
 }

@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { Machine } from '@muster/core';
 import type { ServedBundles } from '@muster/core/files';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { RequestError, isErrorCode } from '../common/errors.ts';
 import { peerUnreachableError } from '../common/peers.ts';
 import { formatMachineName } from './holders.ts';
@@ -39,7 +39,7 @@ const passedCodes: ReadonlySet<string> = new Set([
  * @throws the first refusal, or else the error that the first machine is unreachable
  */
 export async function tryMachinesInOrder<T>(
-  context: ApiContext & { readonly signal: AbortSignal },
+  context: ControlContext & { readonly signal: AbortSignal },
   machines: readonly Machine[],
   question: BundleOperation<T>,
   none: unknown,
@@ -61,7 +61,7 @@ export async function tryMachinesInOrder<T>(
 }
 
 async function askPeer<T>(
-  { peers }: ApiContext,
+  { peers }: ControlContext,
   machine: Machine,
   ask: BundleOperation<T>['there'],
 ): Promise<T> {

@@ -9,7 +9,7 @@ import type {
 } from '@muster/core/files';
 import type { BundleStoredBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import {
@@ -20,7 +20,7 @@ import {
   presentBundleReplicas,
 } from './holders.ts';
 
-export type BundleUploadContext = Pick<ApiContext, 'units' | 'clock' | 'self'> & {
+export type BundleUploadContext = Pick<ControlContext, 'units' | 'clock' | 'self'> & {
   readonly signal: AbortSignal;
 };
 

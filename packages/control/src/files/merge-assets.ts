@@ -3,7 +3,7 @@ import { messageOf } from '@muster/core';
 import { buildSelection, mergeEarlierAssets } from '@muster/core/files';
 import type { Digest, Manifest, BundleContentStream } from '@muster/core/files';
 import { budgetBytesPerBundleEntry } from '../access/hourly-budgets.ts';
-import type { ApiContext, ProjectByteBudget } from '../common/context.ts';
+import type { ControlContext, ProjectByteBudget } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { tryMachinesInOrder } from './ask-machines.ts';
 import { rankReplicasForUpload } from './holders.ts';
@@ -27,7 +27,7 @@ export function assetMergeKey(merge: AssetMerge): string {
 
 /** Has a replica build each bundle from files that it already has, and waits for the replicas. */
 export async function storeMergedAssets(
-  context: ApiContext & { readonly signal: AbortSignal },
+  context: ControlContext & { readonly signal: AbortSignal },
   merges: readonly AssetMerge[],
   budget: ProjectByteBudget | undefined,
 ): Promise<MergedAssetBundles> {

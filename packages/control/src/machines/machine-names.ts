@@ -1,7 +1,7 @@
 import { getOrCreate, withTimeout } from '@muster/core';
 import type { ClusterSnapshot, Identity } from '@muster/core';
 import type { MachineNamesBody } from '@muster/protocol';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines.ts';
 
 /** Records that are in memory are returned at once, so a longer wait means that they are not. */
@@ -9,7 +9,7 @@ const cacheWaitMs = 500;
 
 /** Returns the last known names if etcd has no leader and its records are not cached. Else null. */
 export async function machineNamesWithoutEtcd(
-  context: ApiContext,
+  context: ControlContext,
 ): Promise<MachineNamesBody | null> {
   const known = (await context.machinesInOutage?.()) ?? [];
   if (known.length === 0) return null;

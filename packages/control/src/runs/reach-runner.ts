@@ -2,11 +2,11 @@ import { ApiError, isTooOld, startRemoteExec } from '@muster/client';
 import type { ApiClient, RemoteRun } from '@muster/client';
 import { messageOf } from '@muster/core';
 import type { ExecRequest } from '@muster/core';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { findPeerApiUrl, peerUnreachableError } from '../common/peers.ts';
 
-export interface RemoteRunContext extends Pick<ApiContext, 'units' | 'peers' | 'runner'> {
+export interface RemoteRunContext extends Pick<ControlContext, 'units' | 'peers' | 'runner'> {
   readonly self: { readonly machineId: string };
 }
 

@@ -8,7 +8,7 @@ import type {
 } from '@muster/core';
 import type { DrainProgressBody, DrainRequest, RebootBegunBody } from '@muster/protocol';
 import { olderVersionProblem } from '../common/assert-supported.ts';
-import type { ApiContext, WriteContext } from '../common/context.ts';
+import type { ControlContext, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { futileRebootFields, writeMaintenance } from '../machines/write-maintenance.ts';
 import { renderDrainProgress } from '../render/drain.ts';
@@ -97,7 +97,7 @@ interface Asked {
 
 /** Previews the reboot of a machine with the leader's own decision logic. Nothing is written. */
 export async function previewReboot(
-  context: ApiContext,
+  context: ControlContext,
   writer: WriteContext,
   snapshot: ClusterSnapshot,
   asked: Asked,

@@ -2,11 +2,11 @@ import { usageHistoryShape } from '@muster/core';
 import type { UsageHistory, UsageSeries } from '@muster/core';
 import type { UsageHistoryBody } from '@muster/protocol';
 import { localHistoryResponse } from '@muster/protocol/schemas/history-schemas';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { pollMachines } from './poll-machines.ts';
 import type { PolledMachine, Poller } from './poll-machines.ts';
 
-type Requester = Poller & Pick<ApiContext, 'usageHistory'>;
+type Requester = Poller & Pick<ControlContext, 'usageHistory'>;
 
 const { intervalMs, length } = usageHistoryShape;
 const noHistory: UsageHistory = { isComplete: [], cpus: [], memoryBytes: [], disks: [] };

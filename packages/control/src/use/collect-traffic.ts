@@ -3,11 +3,11 @@ import type { ClusterSnapshot } from '@muster/core';
 import { sumTrafficByMinute } from '@muster/core/routes';
 import type { TrafficBody } from '@muster/protocol';
 import { copyTrafficResponse, localTrafficResponse } from '@muster/protocol/schemas/use-schemas';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { pollMachines } from './poll-machines.ts';
 import type { Poller } from './poll-machines.ts';
 
-type Requester = Poller & Pick<ApiContext, 'traffic'>;
+type Requester = Poller & Pick<ControlContext, 'traffic'>;
 type Records = Pick<ClusterSnapshot, 'proxies' | 'machines'>;
 type Query = { readonly project?: string; readonly period?: 'minute' | 'hour' };
 

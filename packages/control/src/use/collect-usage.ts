@@ -3,11 +3,11 @@ import type { ClusterSnapshot, UsageSample } from '@muster/core';
 import type { UsageBody, UsageQuery } from '@muster/protocol';
 import { quoted } from '@muster/protocol/schemas/quoted';
 import { usageCountersResponse } from '@muster/protocol/schemas/use-schemas';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { pollMachines } from './poll-machines.ts';
 import type { PolledMachine, Poller } from './poll-machines.ts';
 
-type Requester = Poller & Pick<ApiContext, 'meter'>;
+type Requester = Poller & Pick<ControlContext, 'meter'>;
 
 export async function localUsageSample({ meter, clock }: Requester): Promise<UsageSample> {
   return meter?.sample() ?? { at: clock.monotonic(), units: [] };

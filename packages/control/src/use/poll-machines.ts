@@ -4,13 +4,13 @@ import { forEachLimited, messageOf, withTimeout } from '@muster/core';
 import type { Machine } from '@muster/core';
 import type { UsageBody } from '@muster/protocol';
 import type { BodyOf } from '@muster/protocol/schemas/schema';
-import type { ApiContext } from '../common/context.ts';
+import type { ControlContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { matchesSchema } from '../common/matches-schema.ts';
 import { getFromPeer } from '../common/peers.ts';
 import type { PeerContext } from '../common/peers.ts';
 
-export type Poller = PeerContext & Pick<ApiContext, 'clock' | 'self'>;
+export type Poller = PeerContext & Pick<ControlContext, 'clock' | 'self'>;
 
 export interface PolledMachine {
   readonly machine: string;
