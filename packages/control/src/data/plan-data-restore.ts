@@ -44,7 +44,11 @@ export function planDataRestore(
   const isPresent = (id: string): boolean => snapshot.machines.has(id);
   const sticky = units.filter((unit) => currentFactsOf(snapshot, unit).isSticky);
   const pinned = [snapshot.pins.get(name)?.machine ?? ''].find(isPresent);
-  const machine = chooseMachine(snapshot, explainer, { units, sticky }, wish ?? pinned);
+  const given = wish ?? pinned;
+  const machine =
+    given === undefined
+      ? chooseNewestMachine(snapshot, explainer, { units, sticky })
+      : chooseMachine(snapshot, explainer, { units, sticky }, given);
   const shared = sharedDirectoryRefusal(snapshot, { units, from: '', to: machine }, directories);
   if (shared !== null) refuse(shared);
   const from = [...snapshot.machines.values()].find(({ id }) =>
@@ -73,6 +77,54 @@ function finishedJobsBeside(snapshot: ClusterSnapshot, unit: string) {
     .filter(({ name, project }) => project?.name === own && snapshot.runs.has(name))
     .filter(({ name }) => currentFactsOf(snapshot, name).isOnce)
     .map((job) => ({ unit: job.name, at: unitAppliedAt(snapshot, job) }));
+}
+
+/**
+ * Chooses among the machines with the newest release of the operating system that can take the
+ * units. A database loads the dump of an older version, but not of a newer one. The release of a
+ * lost machine is stored nowhere, but if any machine is new enough, then the newest one is.
+ */
+function chooseNewestMachine(
+  snapshot: ClusterSnapshot,
+  explainer: PlacementExplainer,
+  group: Pick<DataRestorePlanBody, 'units' | 'sticky'>,
+): string {
+  const usual = chooseMachine(snapshot, explainer, group, undefined);
+
+  for (const release of releasesNewerThan(snapshot, usual)) {
+    try {
+      return chooseMachine(withOnlyReleaseOpen(snapshot, release), explainer, group, undefined);
+    } catch (error) {
+      if (!(error instanceof RequestError)) throw error;
+    }
+  }
+  return usual;
+}
+
+/**
+ * Returns the newest first. Machines report only a number, so those of another form, such as
+ * Ubuntu's 24.04 beside Debian's 13, are taken for another system and are not compared.
+ */
+function releasesNewerThan({ machines }: ClusterSnapshot, id: string): string[] {
+  const own = machines.get(id)?.system?.version;
+  if (own === undefined) return [];
+
+  const formOf = (release: string): string => release.replace(/\d+/g, '0');
+  const compare = (a: string, b: string): number => a.localeCompare(b, 'en', { numeric: true });
+  const releases = new Set([...machines.values()].flatMap(({ system }) => system?.version ?? []));
+  return [...releases]
+    .filter((release) => formOf(release) === formOf(own) && compare(release, own) > 0)
+    .sort((a, b) => compare(b, a));
+}
+
+/** Returns a snapshot in which all machines with another release are cordoned. */
+function withOnlyReleaseOpen(snapshot: ClusterSnapshot, release: string): ClusterSnapshot {
+  const maintenance = new Map(snapshot.maintenance);
+  const cordon = { origin: { by: 'data restore' } };
+  for (const { id, system } of snapshot.machines.values())
+    if (system?.version !== release)
+      maintenance.set(id, { machine: id, modRevision: 0, ...maintenance.get(id), cordon });
+  return { ...snapshot, maintenance };
 }
 
 /** Asks the scheduler where it would put the units if they were new, or pinned to `machine`. */

@@ -2,7 +2,7 @@ import { planDataRestore } from '@muster/control/data/plan-data-restore';
 import { forgetMachine } from '@muster/control/machines/write-losses';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { backedUpDirectories } from '@muster/core';
-import type { ClusterSnapshot, UnitState } from '@muster/core';
+import type { ClusterSnapshot, Machine, UnitState } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import { dueBackupDuty } from '../../../../data/src/machine/backup-duties.ts';
 import { backupFaultsOf } from '../../../../data/src/machine/backup-records.ts';
@@ -239,4 +239,27 @@ test('the plan of a restore names the migrations that will not run again', async
   await cluster.apply({ units: [db, web, { ...service('migrate'), file }] });
   const plan = planDataRestore(await cluster.snapshot(), createExplainer(), db.name, undefined);
   expect(plan.finishedJobs).toMatchObject([{ unit: 'migrate.service' }]);
+});
+
+test('a restore avoids older releases, unless the user names one or no other machine fits', async () => {
+  await cluster.apply({ units: [db, web] });
+  const stored = await cluster.snapshot();
+  const lost = stored.pins.get(db.name)?.machine;
+  const left = [...stored.machines.values()].filter(({ id }) => id !== lost);
+  const [first, second] = left.map(({ id }) => id);
+
+  const choice = (versions: string[], wish?: string, changes: Partial<Machine> = {}): string => {
+    const machines = left.map((machine, i): [string, Machine] => {
+      const system = { version: versions[i] ?? '', rebootNeed: 'no' } as const;
+      return [machine.id, { ...machine, system, ...(i === 1 && changes) }];
+    });
+    const snapshot = { ...stored, machines: new Map(machines) };
+    return planDataRestore(snapshot, createExplainer(), db.name, wish).machine;
+  };
+
+  expect(choice(['13', '9'])).toBe(first);
+  expect(choice(['9', '13'])).toBe(second);
+  expect(choice(['12', '13'], first)).toBe(first);
+  expect(choice(['12', '13'], undefined, { isRetiring: true })).toBe(first);
+  expect(choice(['13', '24.04'])).toBe(choice(['24.04', '13']));
 });
