@@ -29,4 +29,5 @@ export type { DataSnapshot } from './operations/snapshots.ts';
 export { dataRestoreScript } from './scripts/restore-script.ts';
 export { inheritedState, initialState } from './operations/state.ts';
 export { DataStepRunner } from './operations/step-runner.ts';
+export { resticScript } from './scripts/restic-script.ts';
 export { sftpScript } from './scripts/sftp-script.ts';

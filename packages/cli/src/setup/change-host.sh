@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # The steps of `musterctl setup` that change a host. Arguments: STEP [ARGUMENT...]
+# Needs apt.sh and restore-host.sh.
 set -eo pipefail
 
 readonly lock_file=/run/muster-setup.lock
@@ -62,43 +63,6 @@ clean_up_installation() {
   rm -rf "$work_directory"
 }
 
-finish_interrupted_dpkg() {
-  if [[ -n $(ls -A /var/lib/dpkg/updates) ]]; then
-    dpkg --configure --force-confold -a || true
-  fi
-}
-
-# On a new server, cloud-init may still hold the lock of the package lists.
-update_package_lists() {
-  for _ in {1..12}; do
-    if apt-get -qq update; then
-      return
-    fi
-    sleep 5
-  done
-}
-
-# apt waits for the lock of dpkg, but not for that of its archives, which a download holds.
-# Its exit status is the same for all errors, so only the lock's path in the message tells.
-apt_install() {
-  local deadline=$((SECONDS + 600)) errors
-  local options=(
-    --yes
-    --no-remove
-    -o DPkg::Lock::Timeout=600
-    -o APT::Cmd::Pattern-Only=true
-    -o Dpkg::Options::=--force-confold
-  )
-  until errors=$(apt-get "${options[@]}" install "$@" 2>&1 >&3 3>&-); do
-    if [[ $errors != */archives/lock* ]] || ((SECONDS > deadline)); then
-      echo "$errors" >&2
-      return 1
-    fi
-    echo 'waiting for another download of apt'
-    sleep 5
-  done 3>&1
-}
-
 assemble_package() {
   local version=$1 mirror=$2 fallback=$3
   local source=$work_directory/source
@@ -116,15 +80,24 @@ install_wireguard() {
   apt_install -q --no-install-recommends -- "${packages[@]}"
 }
 
-# With an empty version, this installs only the Debian packages.
-install_packages() {
-  local version=$1 mirror=$2 fallback=$3
-  local packages=("${@:4}")
+begin_installation() {
   export DEBIAN_FRONTEND=noninteractive NEEDRESTART_SUSPEND=1
   note_unwanted_servers
   trap clean_up_installation EXIT
   finish_interrupted_dpkg
   update_package_lists
+}
+
+install_optional_packages() {
+  begin_installation
+  install_available "$@"
+}
+
+# With an empty version, this installs only the Debian packages.
+install_packages() {
+  local version=$1 mirror=$2 fallback=$3
+  local packages=("${@:4}")
+  begin_installation
   apt_install -qq --simulate -- "${packages[@]}" >/dev/null
   if [[ " ${packages[*]} " == *' wireguard-tools '* ]]; then
     install_wireguard
@@ -245,6 +218,7 @@ run_step() {
     prepare-upload) prepare_upload ;;
     upload) upload "$@" ;;
     install) install_packages "$@" ;;
+    install-optional) install_optional_packages "$@" ;;
     upgrade) upgrade "$@" ;;
     init) init_cluster "$@" ;;
     join) join_cluster "$@" ;;

@@ -1,4 +1,5 @@
-import { sftpScript } from '@muster/data';
+import { resticScript, sftpScript } from '@muster/data';
+import aptScript from './apt.sh';
 import changeScript from './change-host.sh';
 import inspectScript from './inspect-host.sh';
 import restoreScript from './restore-host.sh';
@@ -13,6 +14,8 @@ const inspectMinutes = {
   'announce-id': 2,
   reach: 2,
   'backup-contents': 2,
+  'list-cluster-backups': 5,
+  'list-snapshots': 5,
   restic: 5,
   musterctl: 5,
 };
@@ -23,6 +26,7 @@ const changeMinutes = {
   'prepare-upload': 5,
   upload: 60,
   install: 60,
+  'install-optional': 60,
   upgrade: 60,
   init: 10,
   join: 30,
@@ -46,10 +50,10 @@ export interface HostScript<Step extends string> {
 }
 
 export const inspectHost: HostScript<InspectStep> = {
-  text: [sftpScript, restoreScript, inspectScript].join('\n'),
+  text: [sftpScript, resticScript, restoreScript, inspectScript].join('\n'),
   minutes: inspectMinutes,
 };
 export const changeHost: HostScript<ChangeStep> = {
-  text: [sftpScript, restoreScript, changeScript].join('\n'),
+  text: [sftpScript, aptScript, restoreScript, changeScript].join('\n'),
   minutes: changeMinutes,
 };

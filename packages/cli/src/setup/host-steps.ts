@@ -2,60 +2,16 @@ import { tunnelPackages } from '@muster/core';
 import type {
   EncryptionBody,
   NewTokenBody,
+  OsUpdatesBody,
   SchedulerPolicyBody,
   ServersBody,
 } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
-import type { ClusterFacts, HostPlan } from './plan.ts';
-import { HostError } from './ssh-host.ts';
+import type { ClusterFacts } from './plan.ts';
 import type { Host } from './ssh-host.ts';
 
 /** Prints a step of a host, and returns the function that shows the step's output as progress. */
 export type StepReporter = (host: Host, text: string) => (line: string) => void;
-
-export interface InstallOptions {
-  readonly files: ReadonlyMap<string, Buffer>;
-  readonly version: string;
-  /** A Debian mirror to try before the host's own, or ''. */
-  readonly mirror: string;
-  readonly takesDebianEtcd: boolean;
-}
-
-const missingEtcdStatus = 3;
-
-export async function installOn(
-  host: Host,
-  { member, installsMuster, packages, system }: HostPlan,
-  { files, version, mirror, takesDebianEtcd }: InstallOptions,
-  step: StepReporter,
-): Promise<void> {
-  if (installsMuster) {
-    step(host, 'sending muster');
-    await host.change('prepare-upload');
-    for (const [name, input] of files) await host.change('upload', { args: [name], input });
-  }
-  const names = [...(installsMuster ? [`muster ${version}`] : []), ...packages];
-  await host
-    .change(installsMuster && member !== null ? 'upgrade' : 'install', {
-      args: [
-        installsMuster ? version : '',
-        mirror,
-        takesDebianEtcd ? 'debian-etcd' : '',
-        ...packages,
-      ],
-      onLine: step(host, `installing ${names.join(', ')}`),
-    })
-    .catch((error: unknown) => {
-      if (!(error instanceof HostError) || error.status !== missingEtcdStatus) throw error;
-      // Other systems have an etcd that muster cannot use.
-      const fallback = system.startsWith('Debian 13')
-        ? ' --debian-etcd takes that of Debian 13, which has more known security holes.'
-        : '';
-      throw new CommandFailedError(
-        `${host.destination.shown}: no mirror gave the etcd that muster is tested with. Name a mirror of Debian in DEBIAN_MIRROR, or use --package.${fallback}`,
-      );
-    });
-}
 
 export async function runUfw(host: Host, commands: readonly string[]): Promise<void> {
   const args = commands.map((command) => command.replace(/^ufw /, ''));
@@ -121,6 +77,7 @@ export function deployProxy(server: Host, step: StepReporter): Promise<void> {
 
 export async function readCluster(server: Host): Promise<ClusterFacts> {
   const servers = await askServer<ServersBody['servers']>(server, 'servers');
+  const { machines } = await askServer<OsUpdatesBody>(server, 'updates');
   return {
     servers: servers.map(({ machine, name, address, member, busy }) => ({
       machine,
@@ -130,6 +87,11 @@ export async function readCluster(server: Host): Promise<ClusterFacts> {
       isLeaving: busy === 'leaving',
     })),
     present: await askServer(server, 'list-machines'),
+    releases: machines.map(({ machine, hostname, version }) => ({
+      machine,
+      hostname: hostname ?? machine,
+      release: version ?? '',
+    })),
     ...(await readSettings(server)),
   };
 }

@@ -95,6 +95,7 @@ probe() {
   field id cat /etc/machine-id
   field hostname uname -n
   field system sed -n 's/^PRETTY_NAME=//p' /etc/os-release
+  field release sed -n 's/^VERSION_ID=//p' /etc/os-release
   field architecture supported_architecture
   field addresses hostname -I
   field muster compare_muster "$version"
@@ -180,6 +181,8 @@ case $step in
   announce-id) announce_id "$@" ;;
   reach) reach "$@" ;;
   backup-contents) print_backup_contents ;;
+  list-cluster-backups) list_cluster_backups ;;
+  list-snapshots) list_snapshots ;;
   restic) query_storage "$@" ;;
   musterctl) musterctl "$@" -o json ;;
   *)

@@ -19,6 +19,7 @@ function fresh(shown: string, changes: Partial<HostFacts> = {}): HostFacts {
     stoppedWebServers: [],
     ufw: null,
     system: 'Debian 13',
+    release: '13',
     architecture: 'amd64',
     addresses: [addressOf(shown)],
     muster: 'missing',
@@ -229,9 +230,36 @@ test("a new host gets the cluster's packages, and a member that lacks one only a
   const missing = ['restic'];
   const hosts = [member('a', 'server', { missing }), fresh('d', { missing })];
   const cluster = { ...clusterOf('a'), packages: missing };
-  expect(plan(hosts, {}, cluster)).toMatchObject([{ packages: [] }, { packages: missing }]);
+  expect(plan(hosts, {}, cluster)).toMatchObject([
+    { packages: [], optionalPackages: [] },
+    { packages: [], optionalPackages: missing },
+  ]);
   expect(warnings(hosts, cluster)).toMatch(/^a lacks .* --install restic$/);
   expect(warnings(hosts, clusterOf('a'))).toMatch('remembers no packages');
+});
+
+test('only the packages that muster needs or the user names are required, and members get rsync', () => {
+  const missing = ['haproxy', 'rsync', 'nodejs', 'wireguard-tools', 'remembered'];
+  expect(plan([member('a', 'server', { missing }), fresh('d', { missing })])).toMatchObject([
+    { packages: ['nodejs'], optionalPackages: ['rsync'] },
+    {
+      packages: ['haproxy', 'nodejs', 'wireguard-tools'],
+      optionalPackages: ['rsync', 'remembered'],
+    },
+  ]);
+});
+
+test('the plan warns of different releases, also of machines that are not named', () => {
+  const a = member('a', 'server');
+  const withB = (release: string): ClusterFacts => ({
+    ...clusterOf('ab'),
+    releases: [{ machine: idOf('b'), hostname: 'b', release }],
+  });
+
+  expect(warnings([a, fresh('d', { release: '12' })])).toMatch('(13 on a; 12 on d)');
+  expect(warnings([a, fresh('d')], withB('12'))).toMatch('(13 on a, d; 12 on b)');
+  expect(warnings([a, fresh('d')], withB('13'))).not.toMatch('releases');
+  expect(warnings([a, fresh('d')], withB(''))).not.toMatch('releases');
 });
 
 test.each([

@@ -1,4 +1,4 @@
-import { groupBy, isPublicAddress } from '@muster/core';
+import { groupBy, isPublicAddress, tunnelPackages } from '@muster/core';
 import { CommandFailedError } from '../args/errors.ts';
 import type { HostFacts, Member, Role } from './probe.ts';
 
@@ -33,6 +33,12 @@ export interface ClusterFacts {
   /** The Debian packages that earlier runs of setup have installed. */
   readonly packages: readonly string[];
   readonly isEncrypted?: boolean;
+  /** The releases of the machines' operating systems, as far as they are known. */
+  readonly releases?: readonly {
+    readonly machine: string;
+    readonly hostname: string;
+    readonly release: string;
+  }[];
 }
 
 export interface HostPlan extends HostFacts {
@@ -42,11 +48,30 @@ export interface HostPlan extends HostFacts {
   readonly installsMuster: boolean;
   /** The Debian packages to install. */
   readonly packages: readonly string[];
+  /** More packages to install, without which setup goes on. */
+  readonly optionalPackages: readonly string[];
   readonly step: 'init' | 'join' | null;
 }
 
 /** Each new machine gets the programs for the proxy and the firewall. */
 export const basePackages = ['haproxy', 'nftables'];
+/** `move --with-data` needs this on both machines, so members get it too. */
+export const dataMovePackage = 'rsync';
+
+/**
+ * Divides the packages that a host is to get. One that the cluster only remembers may not exist in
+ * the host's release, and is optional unless muster itself needs it.
+ */
+export function dividePackages(
+  names: readonly string[],
+  install: SetupWishes['install'],
+): Pick<HostPlan, 'packages' | 'optionalPackages'> {
+  const required = new Set([...basePackages, ...tunnelPackages, ...install]);
+  return {
+    packages: names.filter((name) => required.has(name)),
+    optionalPackages: names.filter((name) => !required.has(name)),
+  };
+}
 
 export function intactMembershipOf({ member }: HostFacts): Member | null {
   return member === 'damaged' ? null : member;
@@ -189,12 +214,15 @@ export function planHosts<T extends HostFacts>(
     const role = member?.role ?? begunRole(facts) ?? next;
     if (role === 'server') servers.add(facts.id);
     const joins = member === null || begunRole(facts) !== null;
+    const due = facts.missing.filter(
+      (name) => member === null || name === dataMovePackage || wishes.install.includes(name),
+    );
     return {
       ...facts,
       role,
       replaces: old?.machine === facts.id || old?.isLeaving ? null : (old?.machine ?? null),
       installsMuster: facts.muster !== 'newer' && (facts.muster !== 'same' || facts.isUpgrading),
-      packages: facts.missing.filter((name) => member === null || wishes.install.includes(name)),
+      ...dividePackages(due, wishes.install),
       step: facts === first && founds ? 'init' : joins ? 'join' : null,
     };
   });

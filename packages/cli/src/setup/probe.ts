@@ -10,6 +10,8 @@ export interface HostFacts {
   readonly id: string;
   readonly hostname: string;
   readonly system: string;
+  /** `VERSION_ID` of os-release(5), or '' if the system has none. */
+  readonly release: string;
   /** Debian's name for the processor, or '' without apt or systemd. */
   readonly architecture: string;
   /** The address that ssh has reached comes first. */
@@ -72,6 +74,7 @@ export async function probeHost(
     id: text('id'),
     hostname: text('hostname'),
     system: text('system').replace(/"|GNU\/Linux /g, ''),
+    release: text('release').replace(/["']/g, ''),
     architecture: text('architecture'),
     addresses: words('addresses').sort((a, b) => isSsh(b) - isSsh(a)),
     muster: ages.find((age) => age === text('muster')) ?? 'missing',

@@ -7,19 +7,25 @@ import type { CommandContext } from '../connection/context.ts';
 import { selectCluster, selectedCluster } from '../connection/logins.ts';
 import { confirm } from '../output/confirm.ts';
 import { askServer, joinOn, rememberPackages } from './host-steps.ts';
+import { installEverywhere, leftOutWarnings } from './install-packages.ts';
+import type { LeftOutPackage } from './install-packages.ts';
 import type { InstallationFiles } from './installation-files.ts';
 import { readLatestSnapshots } from './latest-snapshots.ts';
-import { refuse } from './plan.ts';
+import { dividePackages, refuse } from './plan.ts';
 import type { ClusterFacts } from './plan.ts';
 import { probeHost } from './probe.ts';
-import { remainingRestoreWork, restorePlanLines, restoreWarnings } from './restore-plan.ts';
+import {
+  remainingRestoreWork,
+  restorePlanLines,
+  restoreWarnings,
+  unitsWithoutSnapshot,
+} from './restore-plan.ts';
 import type { LatestSnapshots } from './restore-plan.ts';
 import { restoreUnits } from './restore-units.ts';
 import { saveDestinations, saveLogin } from './save-login.ts';
 import {
   assertMembersPresent,
   confirmPlanAndOpenNetwork,
-  installEverywhere,
   prepareSetup,
   warn,
 } from './set-up-hosts.ts';
@@ -52,32 +58,50 @@ export async function restoreCluster(
 ): Promise<void> {
   const prepared = await prepareSetup(context, connected, source, options);
   const setup = { ...prepared, storage, trialProjects };
-  const { hosts, first, step } = setup;
   const begun = await findBegunRestore(setup);
-  if (begun === null && first.member !== null) return reportFinishedRestore(setup);
+  if (begun === null && setup.first.member !== null) return reportFinishedRestore(setup);
+
   const { address } = await confirmPlanAndOpenNetwork(setup);
-  await installEverywhere(setup);
+  const leftOut = await installEverywhere(setup);
   const plan = await (begun === null ? fetchAndConfirm(setup) : showPlan(setup, begun));
-  await installPackagesOf(plan.contents, setup);
-  if (first.step === 'init')
-    await first.host.change('restore', {
-      args: [address, ...trialArguments(trialProjects)],
-      onLine: step(first.host, `restoring the cluster at ${address}`),
-    });
-  // The hosts join before scheduling resumes, so that the units spread over all of them.
-  for (const { host, role } of hosts.filter((each) => each.step === 'join'))
-    await joinOn(host, { role, address, server: first.host }, step);
-  const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
-  assertMembersPresent(hosts, present);
-  const musterctl = await logInToRestored(setup, present);
-  await resumeCluster(setup, plan);
-  for (const { host } of hosts) await host.change('end-restore');
+  leftOut.push(...(await installPackagesOf(plan.contents, setup)));
+
+  // The packages are named after a failure too, because they may be its cause.
+  const musterctl = await restoreOnHosts(setup, plan, address).finally(() =>
+    warn(context, leftOutWarnings(leftOut, setup.hosts)),
+  );
+
   warn(context, restoreWarnings(plan.contents, plan.snapshots));
   context.terminal.print(
     trialProjects === null
       ? 'The cluster is restored. Point your DNS records to the new hosts, and check "musterctl status".'
       : `The trial runs: see "${musterctl} status". Its hosts have production's secrets, so delete them afterwards.`,
   );
+}
+
+/** @returns the command that reaches the restored cluster */
+async function restoreOnHosts(
+  setup: Restoration,
+  plan: RestorePlan,
+  address: string,
+): Promise<string> {
+  const { hosts, first, trialProjects, step } = setup;
+  if (first.step === 'init')
+    await first.host.change('restore', {
+      args: [address, ...trialArguments(trialProjects)],
+      onLine: step(first.host, `restoring the cluster at ${address}`),
+    });
+
+  // The hosts join before scheduling resumes, so that the units spread over all of them.
+  for (const { host, role } of hosts.filter((each) => each.step === 'join'))
+    await joinOn(host, { role, address, server: first.host }, step);
+  const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
+  assertMembersPresent(hosts, present);
+
+  const musterctl = await logInToRestored(setup, present);
+  await resumeCluster(setup, plan);
+  for (const { host } of hosts) await host.change('end-restore');
+  return musterctl;
 }
 
 function trialArguments(projects: readonly string[] | null): string[] {
@@ -172,14 +196,17 @@ async function showPlan(setup: Restoration, contents: BackupContents): Promise<R
   return { contents, snapshots };
 }
 
-async function installPackagesOf({ packages }: BackupContents, setup: Setup): Promise<void> {
+async function installPackagesOf(
+  { packages }: BackupContents,
+  setup: Setup,
+): Promise<LeftOutPackage[]> {
   const hosts = await Promise.all(
     setup.hosts.map(async (plan) => {
       const { missing } = await probeHost(plan.host, { version: setup.source.version, packages });
-      return { ...plan, installsMuster: false, packages: missing };
+      return { ...plan, installsMuster: false, ...dividePackages(missing, setup.options.install) };
     }),
   );
-  await installEverywhere({ ...setup, hosts });
+  return installEverywhere({ ...setup, hosts });
 }
 
 /** Commands go on reaching production after a trial. @returns the command that reaches the hosts */
@@ -228,7 +255,8 @@ async function resumeCluster(
     units: await askServer<UnitBody[]>(host, 'list-unit-files'),
     operations: await askServer<DataOperationBody[]>(host, 'data', 'status', '--operations'),
   });
-  failures.push(...(await restoreUnits(setup, work.restore, { snapshots, restoredAt })));
+  const unsaved = unitsWithoutSnapshot(contents, snapshots);
+  failures.push(...(await restoreUnits(setup, work.restore, { unsaved, restoredAt })));
   if (work.forget.length > 0)
     await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
       noteFailure,

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The functions for `musterctl setup --restore`, which inspect-host.sh and change-host.sh call.
-# Needs sftp.sh.
+# Needs sftp.sh, and restic.sh for list_snapshots.
 
 # This directory exists until the data of all units are restored. `leave` removes it.
 readonly restore_directory=/var/lib/muster/setup-restore
@@ -51,6 +51,31 @@ print_backup_contents() {
 query_storage() {
   use_storage
   read_storage 45s "$@"
+}
+
+# Prints no JSON if the storage has answered that there is no repository.
+list_snapshots() {
+  local errors
+  use_storage
+  if { errors=$(read_storage 45s snapshots --json 2>&1 >&3); } 3>&1; then
+    return
+  fi
+  says_no_repository "$errors"
+}
+
+# Prints no JSON for a new storage. restic 0.14 has no status for a missing repository, and each
+# kind of storage has other words for it. But `init` never replaces a repository, so its success
+# proves that there was none. The new cluster would create the same one.
+list_cluster_backups() {
+  local status=0 timed_out=124
+  use_storage
+  read_storage 45s snapshots --json --path /cluster.backup || status=$?
+  if ((status == timed_out)); then
+    echo 'the storage has not answered within 45 s' >&2
+    return 1
+  elif ((status != 0)); then
+    read_storage 120s init >/dev/null
+  fi
 }
 
 # Takes the address, and other options of `musterctl restore`.

@@ -5,6 +5,7 @@ import {
   restoredUnits,
   restorePlanLines,
   restoreWarnings,
+  unitsWithoutSnapshot,
 } from './restore-plan.ts';
 
 const hour = 3_600_000;
@@ -41,11 +42,14 @@ test('the plan has the age of the snapshot, or else of the last one that the clu
   expect(restorePlanLines(contents, new Map(), 10 * hour).at(-1)).toContain('at most 8h');
 });
 
-test("the plan gives no age if the cluster's storage lacks the snapshot", () => {
+test.each([
+  ['has no snapshot', new Map([['db.service', null]]), 'none found', ['db.service']],
+  ['cannot be read', new Map(), 'unreadable', []],
+])("the cluster's storage %s", (_, snapshots, age, unsaved) => {
   const backedUp = contents.backedUp.map((each) => ({ ...each, hasOwnStorage: false }));
-  expect(restorePlanLines({ ...contents, backedUp }, new Map(), 10 * hour).at(-1)).toContain(
-    'none found',
-  );
+  const shared = { ...contents, backedUp };
+  expect(restorePlanLines(shared, snapshots, 10 * hour).at(-1)).toContain(age);
+  expect(unitsWithoutSnapshot(shared, snapshots)).toEqual(unsaved);
 });
 
 test('the warnings name waiting units, and migrations only if they are newer than the data', () => {

@@ -6,8 +6,11 @@ import { formatByteSize } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
 
-/** Maps each unit to its latest snapshot in the cluster's storage, if one was found. */
-export type LatestSnapshots = ReadonlyMap<string, Pick<DataSnapshot, 'at' | 'bytes'>>;
+/**
+ * Maps each unit to its latest snapshot in the cluster's storage, or to null if it has none. A unit
+ * is absent if its repository was not read.
+ */
+export type LatestSnapshots = ReadonlyMap<string, Pick<DataSnapshot, 'at' | 'bytes'> | null>;
 
 export function restorePlanLines(
   contents: BackupContents,
@@ -17,8 +20,9 @@ export function restorePlanLines(
   const { cluster, savedAt, machines, logins, packages, projects, trialProjects } = contents;
   const rows = contents.backedUp.map(({ unit, hasOwnStorage, lastSuccess }) => {
     const found = snapshots.get(unit);
+    if (found === null) return [unit, 'none found', '-'];
     if (found !== undefined) return [unit, ageText(found.at, now), formatByteSize(found.bytes)];
-    if (!hasOwnStorage) return [unit, 'none found', '-'];
+    if (!hasOwnStorage) return [unit, 'unreadable', '-'];
     return [unit, lastSuccess === null ? 'unknown' : `at most ${ageText(lastSuccess, now)}`, '-'];
   });
   return [
@@ -32,6 +36,18 @@ export function restorePlanLines(
   ]
     .map(escapeControls)
     .concat(rows.length === 0 ? [] : formatTable(['DATA OF', 'AGE', 'SIZE'], rows, false));
+}
+
+/** Returns the units that may never have been backed up. A failed read is no sign of that. */
+export function unitsWithoutSnapshot(
+  { backedUp }: BackupContents,
+  snapshots: LatestSnapshots,
+): string[] {
+  return backedUp
+    .filter(({ unit, hasOwnStorage, lastSuccess }) =>
+      hasOwnStorage ? lastSuccess === null : snapshots.get(unit) === null,
+    )
+    .map(({ unit }) => unit);
 }
 
 /** Lists the things that a restore on new machines does not bring back by itself. */

@@ -2,7 +2,6 @@ import { messageOf } from '@muster/core';
 import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol';
 import { askServer } from './host-steps.ts';
 import { crashLoopingUnits, restoredUnits } from './restore-plan.ts';
-import type { LatestSnapshots } from './restore-plan.ts';
 import { warn } from './set-up-hosts.ts';
 import type { Setup } from './set-up-hosts.ts';
 
@@ -13,7 +12,7 @@ import type { Setup } from './set-up-hosts.ts';
 export async function restoreUnits(
   setup: Setup,
   units: readonly string[],
-  { snapshots, restoredAt }: { readonly snapshots: LatestSnapshots; readonly restoredAt: number },
+  { unsaved, restoredAt }: { readonly unsaved: readonly string[]; readonly restoredAt: number },
 ): Promise<string[]> {
   const { host } = setup.first;
   const failures: string[] = [];
@@ -21,7 +20,7 @@ export async function restoreUnits(
     const onLine = setup.step(host, `restoring the data of ${unit}`);
     await host.change('restore-data', { args: [unit], onLine }).catch((error: unknown) => {
       failures.push(messageOf(error));
-      if (!snapshots.has(unit))
+      if (unsaved.includes(unit))
         failures.push(
           `If ${unit} was never backed up, start it without data: musterctl data restore --empty ${unit}`,
         );

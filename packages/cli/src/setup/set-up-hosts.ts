@@ -1,4 +1,4 @@
-import { escapeControls, forEachLimited, manualPage, messageOf, tryOrNull } from '@muster/core';
+import { escapeControls, manualPage, messageOf, tryOrNull } from '@muster/core';
 import { caFingerprintOf } from '@muster/trust';
 import { CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
@@ -9,12 +9,12 @@ import type { MissingItems } from '../output/checklist-lines.ts';
 import { askYesOrNo, confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { formatTable } from '../output/table.ts';
+import { assertStorageHasNoCluster } from './check-new-storage.ts';
 import {
   askServer,
   closePorts,
   deployProxy,
   initOn,
-  installOn,
   joinOn,
   readCluster,
   rememberPackages,
@@ -22,10 +22,11 @@ import {
   turnOnRebalancing,
 } from './host-steps.ts';
 import type { StepReporter } from './host-steps.ts';
+import { installEverywhere, leftOutWarnings } from './install-packages.ts';
 import type { InstallationFiles } from './installation-files.ts';
 import { checkNetwork, machinesAt, readNetwork } from './network.ts';
 import type { Network, PlannedHost } from './network.ts';
-import { basePackages, chooseFirstServer, planHosts, refuse } from './plan.ts';
+import { basePackages, chooseFirstServer, dataMovePackage, planHosts, refuse } from './plan.ts';
 import type { ClusterFacts, HostPlan, SetupWishes } from './plan.ts';
 import { probeHost } from './probe.ts';
 import type { HostFacts } from './probe.ts';
@@ -75,16 +76,32 @@ export async function setUpHosts(
   options: SetupOptions,
 ): Promise<void> {
   const setup = await prepareSetup(context, connected, source, options);
-  const { hosts, first, newPackages, step } = setup;
+  const network = await confirmPlanAndOpenNetwork(setup);
+  const leftOut = await installEverywhere(setup);
+
+  const isReachable = await formCluster(setup, network).finally(() =>
+    warn(context, leftOutWarnings(leftOut, setup.hosts)),
+  );
+  context.terminal.print(closingLines(setup, isReachable).join('\n'));
+}
+
+/** Creates or extends the cluster, and returns whether visitors can reach it. */
+async function formCluster(
+  setup: Setup,
+  { address, isNetworkOpen }: CheckedNetwork,
+): Promise<boolean> {
+  const { context, options, hosts, first, newPackages, step } = setup;
   const founds = first.step === 'init';
-  const { address, isNetworkOpen } = await confirmPlanAndOpenNetwork(setup);
-  await installEverywhere(setup);
+
   if (founds) {
-    await assertStorageHasNoCluster(setup);
+    const { backup } = options.settings;
+    if (backup !== undefined && first.member === null)
+      await assertStorageHasNoCluster(first.host, backup);
     await initOn(first.host, address, step);
     await closePorts(first.host, step);
     await turnOnRebalancing(first.host);
   }
+
   // This fails while a machine has an older muster, which must not keep hosts from joining.
   if (newPackages.length > 0)
     await rememberPackages(first.host, newPackages).catch((error: unknown) =>
@@ -92,6 +109,7 @@ export async function setUpHosts(
         `the cluster has not stored the packages, so repeat --install next time: ${messageOf(error)}`,
       ]),
     );
+
   try {
     for (const { host, role } of hosts.filter((each) => each.step === 'join'))
       await joinOn(host, { role, address, server: first.host }, step);
@@ -101,16 +119,18 @@ export async function setUpHosts(
     if (founds) await saveLogin({ ...setup, hosts: [first] }).catch(() => {});
     throw error;
   }
+
   const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
   assertMembersPresent(hosts, present);
   await saveLogin(setup);
   saveDestinations(setup, present);
+
   const closed = await visitorWarnings(hosts);
   warn(context, closed);
   await changeSettings(setup);
+
   const isPortTaken = hosts.some((host) => host.step === 'join' && host.takenPorts.length > 0);
-  const isReachable = isNetworkOpen && !isPortTaken && closed.length === 0;
-  context.terminal.print(closingLines(setup, isReachable).join('\n'));
+  return isNetworkOpen && !isPortTaken && closed.length === 0;
 }
 
 /** Makes the planned changes, and lists what is still not set up. */
@@ -132,22 +152,6 @@ async function changeSettings({ context, first, settingChanges }: Setup): Promis
     );
 }
 
-/** The refusal has to come before `init`, because `--restore` takes no members of a new cluster. */
-async function assertStorageHasNoCluster({ first, options }: Setup): Promise<void> {
-  const { backup } = options.settings;
-  if (backup === undefined || first.member !== null) return;
-  const args = ['snapshots', '--json', '--path', '/cluster.backup'];
-  // A new storage has no repository yet, and setting it reports any other failure.
-  const json = await first.host.read('restic', { args, input: backup.text }).catch(() => null);
-  if (json === null || (JSON.parse(json) ?? []).length === 0) return;
-  refuse(
-    [
-      `${backup.location} has the backups of a cluster: to bring that back, run setup with --restore instead of --backup; for a new cluster, name another path`,
-    ],
-    'no cluster was created',
-  );
-}
-
 export async function prepareSetup(
   context: CommandContext,
   connected: readonly Host[],
@@ -160,7 +164,7 @@ export async function prepareSetup(
       connected.map(async (host) => {
         const onLine = (line: string) => terminal.printError(`${host.destination.shown}: ${line}`);
         await host.read('wait-for-lock', { onLine });
-        const packages = [...new Set([...basePackages, ...install])];
+        const packages = [...new Set([...basePackages, dataMovePackage, ...install])];
         return { ...(await probeHost(host, { version: source.version, packages })), host };
       }),
     );
@@ -345,11 +349,15 @@ function closingLines({ hosts, first, options }: Setup, isReachable: boolean): s
 }
 
 function changesOf(
-  { member, installsMuster, packages, step }: HostPlan,
+  { member, installsMuster, packages, optionalPackages, step }: HostPlan,
   { version }: InstallationFiles,
 ): string[] {
   const isUpgrade = installsMuster && member !== null;
-  const names = [...(installsMuster && !isUpgrade ? [`muster ${version}`] : []), ...packages];
+  const names = [
+    ...(installsMuster && !isUpgrade ? [`muster ${version}`] : []),
+    ...packages,
+    ...optionalPackages,
+  ];
   return [
     ...(isUpgrade ? [`upgrade to muster ${version}`] : []),
     ...(names.length > 0 ? [`install ${names.join(', ')}`] : []),
@@ -384,32 +392,4 @@ function planLines(
     ...(newPackages.length > 0 ? [`Later hosts will get ${newPackages.join(', ')} too.`] : []),
     ...settingChanges.map(({ name, text }) => escapeControls(`Set up ${name}: ${text}`)),
   ];
-}
-
-/** Members come first and one at a time, so that no new host joins an older cluster. */
-export async function installEverywhere({
-  context,
-  options,
-  source,
-  hosts,
-  step,
-}: Setup): Promise<void> {
-  const mirror = context.environment['DEBIAN_MIRROR'] ?? '';
-  const how = { version: source.version, mirror, takesDebianEtcd: options.debianEtcd === true };
-  // An upgrade that has failed comes first, so that a second run does not take it to the next host.
-  const due = hosts
-    .toSorted((a, b) => Number(b.isUpgrading) - Number(a.isUpgrading))
-    .filter(({ installsMuster, packages }) => installsMuster || packages.length > 0)
-    .map((plan) => {
-      const files = plan.installsMuster ? source.filesFor(plan.architecture) : new Map();
-      return { plan, install: () => installOn(plan.host, plan, { ...how, files }, step) };
-    });
-  for (const { plan, install } of due) if (plan.member !== null) await install();
-  const failures: string[] = [];
-  await forEachLimited(
-    due.filter(({ plan }) => plan.member === null),
-    8,
-    ({ install }) => install().catch((error: unknown) => void failures.push(messageOf(error))),
-  );
-  if (failures.length > 0) throw new CommandFailedError(failures.join('\n'));
 }

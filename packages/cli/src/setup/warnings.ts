@@ -15,6 +15,7 @@ export function planWarnings(
     ...hosts.filter((host) => proxyPortsOf(host).length > 0).flatMap(webServerWarnings),
     ...deadServerWarnings(hosts, cluster),
     ...packageWarnings(hosts, cluster, newPackages),
+    ...releaseWarnings(hosts, cluster),
     ...hostnameWarnings(hosts, names),
     ...(newPackages.length > 0 && names.length > 0
       ? [`only the named hosts get ${newPackages.join(', ')}: name ${names.join(', ')} too`]
@@ -30,13 +31,31 @@ function packageWarnings(
   const addsHost = cluster.present.length > 0 && hosts.some(({ member }) => member === null);
   if (addsHost && cluster.packages.length + newPackages.length === 0)
     return ['the cluster remembers no packages: if its units need any, name them with --install'];
-  return hosts.flatMap(({ shown, missing, packages }) => {
+  return hosts.flatMap(({ shown, missing, packages, optionalPackages }) => {
+    const planned = [...packages, ...optionalPackages];
     const lacking = missing.filter(
-      (name) => cluster.packages.includes(name) && !packages.includes(name),
+      (name) => cluster.packages.includes(name) && !planned.includes(name),
     );
     if (lacking.length === 0) return [];
     return `${shown} lacks packages that new hosts get: add --install ${lacking.join(',')}`;
   });
+}
+
+function releaseWarnings(hosts: readonly HostPlan[], { releases = [] }: ClusterFacts): string[] {
+  const unnamed = releases.filter(({ machine }) => !hosts.some(({ id }) => id === machine));
+  const machines = [
+    ...hosts.map(({ shown, release }) => ({ hostname: shown, release })),
+    ...unnamed,
+  ].filter(({ release }) => release !== '');
+
+  const groups = [...groupBy(machines, ({ release }) => release)].map(
+    ([release, same]) => `${release} on ${same.map(({ hostname }) => hostname).join(', ')}`,
+  );
+  if (groups.length < 2) return [];
+
+  return [
+    `the machines have different releases of their system (${groups.join('; ')}): a database may not start after a move between them, or after a restore on an older one`,
+  ];
 }
 
 function webServerWarnings({ shown, stoppedWebServers }: HostPlan): string[] {

@@ -39,7 +39,7 @@ export class Laptop {
       await mirrorDebian(
         lab,
         directory,
-        `openssh-server sudo haproxy nftables curl ca-certificates iproute2 ${packages}`,
+        `openssh-server sudo haproxy nftables rsync curl ca-certificates iproute2 ${packages}`,
         otherRelease,
       );
       await Promise.all(

@@ -35,7 +35,7 @@ test('hosts that are unreachable or have the same ID are named before anything c
   });
   expect(await laptop.try(setup)).toMatchObject({
     status: 2,
-    stdout: expect.stringMatching(/m2 +Debian 13.* server +install muster .*nodejs; join/),
+    stdout: expect.stringMatching(/m2 +Debian 13.* server +install muster .*nodejs, rsync; join/),
   });
   expect(await onAll('find /var/lib /var/cache /usr/bin /usr/lib -name "muster*"')).toEqual([
     '',

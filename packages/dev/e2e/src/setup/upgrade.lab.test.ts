@@ -38,6 +38,7 @@ test('setup upgrades a cluster of 0.3.0, restarts no unit, and closes no port', 
   expect(await laptop.sh('musterctl list-machines --no-legend --fields=version')).toBe(
     `${version}\n${version}`,
   );
+  expect(await onBoth('command -v rsync')).toEqual(['/usr/bin/rsync', '/usr/bin/rsync']);
   expect(await laptop.sh('musterctl cluster')).not.toContain('firewall=on');
   await laptop.sh('musterctl cluster set firewall=on --yes');
   expect(await onBoth('systemctl show -P MainPID kept')).toEqual(pids);

@@ -1,0 +1,155 @@
+import { forEachLimited, messageOf } from '@muster/core';
+import { CommandFailedError } from '../args/errors.ts';
+import type { StepReporter } from './host-steps.ts';
+import type { InstallationFiles } from './installation-files.ts';
+import type { PlannedHost } from './network.ts';
+import { dataMovePackage } from './plan.ts';
+import type { HostPlan } from './plan.ts';
+import { HostError } from './ssh-host.ts';
+import type { Host } from './ssh-host.ts';
+
+interface Installation {
+  readonly context: { readonly environment: Readonly<Record<string, string | undefined>> };
+  readonly options: { readonly debianEtcd?: boolean };
+  readonly source: Pick<InstallationFiles, 'version' | 'filesFor'>;
+  readonly hosts: readonly PlannedHost[];
+  readonly step: StepReporter;
+}
+
+/** An optional package that could not be installed on a host. */
+export interface LeftOutPackage {
+  readonly shown: string;
+  readonly name: string;
+  readonly reason: string;
+}
+
+interface InstallOptions {
+  readonly files: ReadonlyMap<string, Buffer>;
+  readonly version: string;
+  /** A Debian mirror to try before the host's own, or ''. */
+  readonly mirror: string;
+  readonly takesDebianEtcd: boolean;
+}
+
+const missingEtcdStatus = 3;
+const progressIntervalMs = 5000;
+
+/** Members come first and one at a time, so that no new host joins an older cluster. */
+export async function installEverywhere(installation: Installation): Promise<LeftOutPackage[]> {
+  const { context, options, source, hosts, step } = installation;
+  const mirror = context.environment['DEBIAN_MIRROR'] ?? '';
+  const how = { version: source.version, mirror, takesDebianEtcd: options.debianEtcd === true };
+  const leftOut: LeftOutPackage[] = [];
+
+  // An upgrade that has failed comes first, so that a second run does not take it to the next host.
+  const due = hosts
+    .toSorted((a, b) => Number(b.isUpgrading) - Number(a.isUpgrading))
+    .map((plan) => {
+      const files = plan.installsMuster ? source.filesFor(plan.architecture) : new Map();
+      const install = async (): Promise<void> => {
+        await installOn(plan.host, plan, { ...how, files }, step);
+        leftOut.push(...(await installOptionalOn(plan, step)));
+      };
+      return { plan, install };
+    });
+
+  for (const { plan, install } of due) if (plan.member !== null) await install();
+
+  const failures: string[] = [];
+  await forEachLimited(
+    due.filter(({ plan }) => plan.member === null),
+    8,
+    ({ install }) => install().catch((error: unknown) => void failures.push(messageOf(error))),
+  );
+  if (failures.length > 0) throw new CommandFailedError(failures.join('\n'));
+
+  return leftOut;
+}
+
+/** Names each package that was left out, and then the remedy. */
+export function leftOutWarnings(
+  leftOut: readonly LeftOutPackage[],
+  hosts: readonly Pick<HostPlan, 'shown'>[],
+): string[] {
+  const lines = leftOut.map(
+    ({ shown, name, reason }) => `${shown} lacks ${name}, which cannot be installed: ${reason}`,
+  );
+  if (lines.length === 0) return [];
+
+  const install = `musterctl setup ${hosts.map(({ shown }) => shown).join(' ')} --install NAME`;
+  return [
+    ...new Set(lines),
+    `whatever needs such a package fails there: install it or its successor with "${install}", and remove an obsolete name from the cluster's list with "musterctl cluster set packages=LIST"`,
+  ];
+}
+
+async function installOn(
+  host: Host,
+  { member, installsMuster, packages, system }: HostPlan,
+  { files, version, mirror, takesDebianEtcd }: InstallOptions,
+  step: StepReporter,
+): Promise<void> {
+  const names = [...(installsMuster ? [`muster ${version}`] : []), ...packages];
+  if (names.length === 0) return;
+
+  if (installsMuster) {
+    step(host, 'sending muster');
+    await host.change('prepare-upload');
+    for (const [name, input] of files) await host.change('upload', { args: [name], input });
+  }
+
+  await host
+    .change(installsMuster && member !== null ? 'upgrade' : 'install', {
+      args: [
+        installsMuster ? version : '',
+        mirror,
+        takesDebianEtcd ? 'debian-etcd' : '',
+        ...packages,
+      ],
+      onLine: throttled(step(host, `installing ${names.join(', ')}`)),
+    })
+    .catch((error: unknown) => {
+      if (!(error instanceof HostError) || error.status !== missingEtcdStatus) throw error;
+      // Other systems have an etcd that muster cannot use.
+      const fallback = system.startsWith('Debian 13')
+        ? ' --debian-etcd takes that of Debian 13, which has more known security holes.'
+        : '';
+      throw new CommandFailedError(
+        `${host.destination.shown}: no mirror gave the etcd that muster is tested with. Name a mirror of Debian in DEBIAN_MIRROR, or use --package.${fallback}`,
+      );
+    });
+}
+
+async function installOptionalOn(
+  { host, shown, optionalPackages: names }: PlannedHost,
+  step: StepReporter,
+): Promise<LeftOutPackage[]> {
+  if (names.length === 0) return [];
+
+  const leftOut: LeftOutPackage[] = [];
+  const showProgress = throttled(step(host, `installing ${names.join(', ')}`));
+  const onLine = (line: string): void => {
+    const [, name, reason = ''] = /^left-out=([^:]+):(.*)/.exec(line) ?? [];
+    if (name === undefined) showProgress(line);
+    else leftOut.push({ shown, name, reason });
+  };
+
+  try {
+    await host.change('install-optional', { args: names, onLine });
+    return leftOut;
+  } catch (error) {
+    // No unit needs rsync, so a host without a mirror can still join or be upgraded.
+    if (!(error instanceof HostError) || names.join() !== dataMovePackage) throw error;
+    return [{ shown, name: dataMovePackage, reason: 'apt has failed: check its sources' }];
+  }
+}
+
+/** apt and its packages print hundreds of lines, all of which a recorded terminal would keep. */
+function throttled(showLine: (line: string) => void): (line: string) => void {
+  let shownAt = -Infinity;
+  return (line) => {
+    if (performance.now() - shownAt < progressIntervalMs) return;
+    shownAt = performance.now();
+    showLine(line);
+  };
+}
