@@ -58,9 +58,10 @@ async function readStatus(
   { units, inspector, peers, access, self }: LiveStateOptions,
 ): Promise<string> {
   if (machine === self.machineId) return inspector.status(unit);
+  if (peers === undefined) return '';
+
   const path = `/v1/local/units/${encodeURIComponent(unit)}/status`;
   const apiUrl = await findPeerApiUrl(machine, units);
-  if (peers === undefined) return '';
   const signal = AbortSignal.timeout(timeoutMs);
   const answer = await getFromPeer({ peers, access }, { machine, apiUrl, path, signal });
   const text = (await buffer(answer.body)).toString();

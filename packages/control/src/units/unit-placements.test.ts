@@ -42,6 +42,7 @@ function summarize(row: Row): string {
       assignments: new Map([[placed.machine, placed]]),
       states: new Map(states.map((each) => [each.machine, each])),
     },
+    new Map([[placed.machine, { modRevision: 1 }]]),
     new Map(row.live === undefined ? [] : [[placed.machine, row.live]]),
   );
   const down = ended.size === 0 ? '' : ` ended: ${[...ended].join()}`;

@@ -1,11 +1,19 @@
 import {
   processActivityOf,
+  forEachLimited,
   unitFailureReason,
   hasCurrentCounters,
   isServing,
   waitsForTurn,
 } from '@muster/core';
-import type { ActiveAndSubState, Unit, UnitRegistry, UnitState } from '@muster/core';
+import type {
+  ActiveAndSubState,
+  Assignment,
+  Machine,
+  Unit,
+  UnitRegistry,
+  UnitState,
+} from '@muster/core';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import {
   currentHolderAssignments,
@@ -27,7 +35,8 @@ export interface UnitPlacements {
   readonly failed: ReadonlySet<string>;
   /**
    * The other holders on which the unit is down or going down: it has finished, it was stopped
-   * there, it waits for systemd to restart it, or it is flapping and not up.
+   * there, it waits for systemd to restart it, or it is flapping and not up. Also those
+   * whose report was lost, because it may be down there, and a start leaves a running unit alone.
    * A oneshot without `RemainAfterExit=` is not started there, because it may have done its work,
    * or may do it before the start arrives.
    */
@@ -42,10 +51,15 @@ export const noPlacements: UnitPlacements = {
 
 /** For more units than this a snapshot of the whole cluster is cheaper. */
 const maxPointReads = 10;
+const maxParallelReads = 16;
+
+/** The present machines by id. Only holders without a state are looked up. */
+type PresentMachines = ReadonlyMap<string, Pick<Machine, 'modRevision'>>;
 
 /** A holder whose assignment has the last change of the unit. */
 interface Holder {
   readonly machine: string;
+  readonly assignment: Assignment;
   /** Null if the machine has not reported on this assignment yet. */
   readonly report: UnitState | null;
 }
@@ -58,13 +72,17 @@ interface Holder {
  */
 export function placementsOf(
   records: UnitWithCopies,
+  present: PresentMachines,
   live?: ReadonlyMap<string, ActiveAndSubState>,
 ): UnitPlacements {
   const down = { failed: new Set<string>(), ended: new Set<string>() };
-  for (const { machine, report } of upToDateHolders(records)) {
-    const how = howDown(report, live?.get(machine));
+  for (const { machine, assignment, report } of upToDateHolders(records)) {
+    const now = live?.get(machine);
+    const isLost = !records.states.has(machine) && mayHaveLostReport(assignment, present);
+    const how = isLost ? howDownAfterLostReport(now) : howDown(report, now);
     if (how !== null) down[how].add(machine);
   }
+
   const all = currentHolderAssignments(records);
   const behind = all.filter(({ restarts }) => restarts < records.unit.restarts);
   const assigned = new Map(behind.map(({ machine, restarts }) => [machine, restarts]));
@@ -85,9 +103,27 @@ function upToDateHolders(records: UnitWithCopies): Holder[] {
       (isSameContent || waitsForTurn(unit, assignment)) &&
       assignment.desiredState === unit.desiredState;
     return isUpToDate
-      ? [{ machine, report: isStateUpToDate(state, assignment) ? state : null }]
+      ? [{ machine, assignment, report: isStateUpToDate(state, assignment) ? state : null }]
       : [];
   });
+}
+
+/**
+ * Whether a holder without a state may have had one. States end with the machine's lease, and the
+ * agent writes them again only after it has registered. It does not start the unit again then, as
+ * it has carried out the assignment already. In contrast, a machine whose record is older than the
+ * assignment has had its lease all the time, so its first start is still on its way.
+ */
+function mayHaveLostReport(assignment: Assignment, present: PresentMachines): boolean {
+  const machine = present.get(assignment.machine);
+  const assignedAt = assignment.createRevision ?? assignment.modRevision;
+  return machine === undefined || machine.modRevision > assignedAt;
+}
+
+/** The unit counts as down, unless the machine has just answered that it is up or starting. */
+function howDownAfterLostReport(live?: ActiveAndSubState): 'ended' | null {
+  const now = live && processActivityOf(live);
+  return now === 'running' || now === 'exited' || now === 'starting' ? null : 'ended';
 }
 
 /** Returns null if the unit is up or starting on the machine, or if nothing is known. */
@@ -139,10 +175,33 @@ export async function readPlacements(
     const detail = details[i];
     return detail == null ? [] : [{ ...unitWithCopiesOfDetail(detail), unit }];
   });
+
+  const present = await readHoldersWithoutState(registry, records);
   const states = live && (await queryLiveUnitStates(copiesToAsk(records), live));
   return new Map(
-    records.map((each) => [each.unit.name, placementsOf(each, states?.get(each.unit.name))]),
+    records.map((each) => {
+      const { name } = each.unit;
+      return [name, placementsOf(each, present, states?.get(name))];
+    }),
   );
+}
+
+async function readHoldersWithoutState(
+  registry: UnitRegistry,
+  units: readonly UnitWithCopies[],
+): Promise<PresentMachines> {
+  const ids = units.flatMap((records) =>
+    upToDateHolders(records)
+      .map(({ machine }) => machine)
+      .filter((id) => !records.states.has(id)),
+  );
+
+  const present = new Map<string, Machine>();
+  await forEachLimited([...new Set(ids)], maxParallelReads, async (id) => {
+    const machine = await registry.machine(id);
+    if (machine !== null) present.set(id, machine);
+  });
+  return present;
 }
 
 async function placementsInView(
@@ -152,5 +211,10 @@ async function placementsInView(
   const view = await registry.cluster();
   const latest = units.reduce((max, { modRevision }) => Math.max(max, modRevision), 0);
   const snapshot = await view.atLeast(latest, viewCatchUpTimeoutMs);
-  return new Map(units.map((unit) => [unit.name, placementsOf(unitWithCopiesIn(snapshot, unit))]));
+  return new Map(
+    units.map((unit) => [
+      unit.name,
+      placementsOf(unitWithCopiesIn(snapshot, unit), snapshot.machines),
+    ]),
+  );
 }

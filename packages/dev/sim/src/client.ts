@@ -168,15 +168,7 @@ export async function request(
  */
 function withReportedStates(units: UnitRegistry): Parameters<typeof writeUnits>[0] {
   const refuse = (): Promise<never> => Promise.reject(new Error('no machine answers'));
-  const found = new Proxy(units, {
-    get(target, name): unknown {
-      const member: unknown = Reflect.get(target, name, target);
-      // This call returns the address of the machine's API.
-      if (name === 'machine') return refuse;
-      return typeof member === 'function' ? member.bind(target) : member;
-    },
-  });
-  return { units: found, inspector: { status: refuse }, self: { machineId: '' } };
+  return { units, inspector: { status: refuse }, self: { machineId: '' } };
 }
 
 /** Destroys a unit and submits it again as it was, at once. */

@@ -34,6 +34,15 @@ test.each<[string, string[], (planted: CheckerFixture) => void]>([
     },
   ],
   [
+    'a unit on an absent machine stays down after a request to start it',
+    [`a client started ${unit} 5000 ms ago, and it is still down on m1`],
+    (p) => {
+      stopByHand(p);
+      p.commit({ 'machine/m1': null, [`state/m1/${unit}`]: null }, null);
+      start(p);
+    },
+  ],
+  [
     'the unit is started',
     [],
     (p) => {

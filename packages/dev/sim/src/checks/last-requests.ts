@@ -8,7 +8,7 @@ type RequestKind = 'start' | 'stop' | 'other';
 interface LastRequest {
   readonly kind: RequestKind;
   readonly at: number;
-  /** Machines on which the unit was down at that time, according to the store. */
+  /** Machines that were absent at that time, or on which the store showed the unit as down. */
   readonly downOn: ReadonlySet<string>;
   /** Machines that were absent when it was sent or confirmed. */
   readonly absent: Set<string>;
@@ -30,12 +30,13 @@ export class LastRequests {
    * Records a request. @returns to be called when muster has confirmed that the request is stored
    */
   begin(unit: string, kind: RequestKind): () => void {
+    const absent = this.#absentMachines();
     const places = this.#world.assignmentsOf(unit).filter(({ machine }) => {
       const state = this.#world.states.get(`${machine}/${unit}`)?.['activeState'];
-      return state === 'inactive' || state === 'failed';
+      return state === 'inactive' || state === 'failed' || absent.has(machine);
     });
     const downOn = new Set(places.map(({ machine }) => machine));
-    const request = { kind, at: this.#now(), downOn, absent: this.#absentMachines() };
+    const request = { kind, at: this.#now(), downOn, absent };
     const before = this.#begun.get(unit);
     if (before !== undefined) this.#confirmed.delete(before);
     this.#begun.set(unit, request);
@@ -80,9 +81,7 @@ export class LastRequests {
     const unitKind = this.#world.contentOf(unit)?.kind;
     const isToRun = desired === 'launched' && (unitKind === 'service' || unitKind === 'always');
     const isDownSince = checker.lastUp.get(`${machine}/${unit}`) ?? Infinity;
-    // No state tells whether the unit is down on an absent machine, so a start does not reach it.
-    const wasDown = downOn.has(machine) && !absent.has(machine);
-    if (kind !== 'start' || !isToRun || upSince !== null || !wasDown) return null;
+    if (kind !== 'start' || !isToRun || upSince !== null || !downOn.has(machine)) return null;
     return isDownSince < at
       ? `a client started ${unit} ${ago}, and it is still down on ${machine}`
       : null;
