@@ -26,6 +26,7 @@ import { onceOptionProblem } from '../units/once-files.ts';
 import { pinnedMachineName } from '../units/sticky-files.ts';
 import { stoppedForDataRefusal } from '../units/stopped-for-data.ts';
 import type { RevisionDraft } from './draft.ts';
+import { droppedLayerRefusals } from './dropped-layers.ts';
 import { isClaimedByProject, isSurplusReplica } from './next-revision.ts';
 import { olderImageRefusals } from './older-images.ts';
 import type { RolloutForecast } from './placements.ts';
@@ -48,6 +49,7 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
     ...firstFewSentences(olderImageRefusals(draft), (each) => each),
+    ...firstFewSentences(droppedLayerRefusals(draft), (each) => each),
     ...(containerCheckOfRevision(draft)?.(draft.snapshot) ?? []),
     ...(draft.next.isNeeded
       ? decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals

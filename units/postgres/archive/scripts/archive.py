@@ -7,6 +7,7 @@ import sys
 from pathlib import Path
 
 STATE = Path(os.environ['STATE_DIRECTORY'])
+PGBACKREST = '/srv/pg-archive/pgbackrest'
 # A replay can stop only before a commit, so an idle database needs this one.
 COMMIT = 'SET synchronous_commit = local; SELECT pg_current_xact_id()'
 sys.stdout.reconfigure(line_buffering=True)
@@ -27,7 +28,7 @@ def run(*command, **options):
 def pgbackrest(*arguments, timeout=45):
     """Without a timeout, pgbackrest retries a dead storage for many minutes."""
     try:
-        return run('/srv/pg-archive/pgbackrest', *arguments, timeout=timeout)
+        return run(PGBACKREST, *arguments, timeout=timeout)
     except subprocess.TimeoutExpired:
         raise Failure(f'The storage of the archive has not answered "{arguments[0]}" within {timeout} s.') from None
 

@@ -140,6 +140,19 @@ test('a missing segment causes a backup, and damage is reported until it is disc
   expect(await maintainArchive(pg, '--discard-old')).toContain('is up to date');
 });
 
+test('a truncated backup is reported as damage, without a retry for each of its files', async () => {
+  await sh('truncate --size=1000 pg/backup/pg/*F/bundle/1', storage.directory);
+  await storage.start();
+  expect(await maintainArchive(pg, '--verify')).toMatch(/invalid result.*is damaged/s);
+  expect(await maintainArchive(pg, '--discard-old')).toContain('is up to date');
+});
+
+test('an apply without the layer is refused', async () => {
+  expect(await pg.sh('! musterctl apply --yes postgres 2>&1')).toContain(
+    'lose the layer "archive"',
+  );
+});
+
 test('a trial writes nothing to the archive', async () => {
   for (const machine of machines)
     await lab.sh(machine, `echo 'MUSTER_TRIAL="yes"' >>/run/muster/machine.env`);

@@ -90,6 +90,19 @@ test('a new misspelt option is refused unless forced, and a known or foreign one
   expect(await refusals({ units: [service('a', 'v2', 'OnPartiton=stop')] })).toEqual([]);
 });
 
+test('a layer that has named itself is taken away only by force or by an undo', async () => {
+  const refusals = async (request: ProjectApplyRequest) => (await cluster.plan(request)).refusals;
+  const layer = '[X-Layer]\nName=archive';
+  const units = template('db', 2, 'v1');
+  await cluster.apply({ units });
+  await cluster.apply({ units: template('db', 2, 'v1', layer) });
+
+  expect(await refusals({ units })).toEqual([has('db@.service would lose the layer "archive"')]);
+  expect(await refusals({ units: template('db', 3, 'v2', layer) })).toEqual([]);
+  expect(await refusals({ units, force: true })).toEqual([]);
+  expect(await refusals({ undo: 1 })).toEqual([]);
+});
+
 test('an undo to a file without Sticky=yes keeps the unit with its data', async () => {
   await cluster.apply({ units: [service('db')] });
   await cluster.apply({ units: [service('db', 'v2', 'Sticky=yes')] });

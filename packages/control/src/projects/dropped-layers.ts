@@ -1,0 +1,26 @@
+import { optionValues, templateOrName, tryParseUnitFile } from '@muster/core';
+import type { RevisionDraft } from './draft.ts';
+
+/**
+ * Refuses to take a layer away from a unit, if the layer has named itself in `[X-Layer]`. A folder
+ * that was forgotten on the command line could otherwise end something like a database's backups.
+ */
+export function droppedLayerRefusals({ snapshot, due, wanted, request }: RevisionDraft): string[] {
+  if (request.force === true || request.units === undefined) return [];
+
+  const refusals = due.flatMap(({ name, hash, current }) => {
+    if (current === null || current.hash === hash) return [];
+    const kept = layersIn(wanted.files.get(hash));
+    return layersIn(snapshot.files.get(current.hash))
+      .filter((layer) => !kept.includes(layer))
+      .map(
+        (layer) =>
+          `${templateOrName(name)} would lose the layer "${layer}": name its folder too, or say --force`,
+      );
+  });
+  return [...new Set(refusals)];
+}
+
+function layersIn(text: string | undefined): readonly string[] {
+  return optionValues(tryParseUnitFile(text) ?? { options: [] }, 'X-Layer', 'Name');
+}
