@@ -1,15 +1,20 @@
 #!/bin/bash
 # Runs one PostgreSQL server with Debian's programs. A change of this file restarts the server.
 #
-#   start [OPTION...]   runs the server, and creates the database the first time
-#   dump                writes all roles and databases to dump.sql, while the server runs
-#   restore             creates the data from dump.sql, with the newest installed version
-#   wait                waits until the application can log in
-#   psql [OPTION...]    runs psql as the application
-#   admin [OPTION...]   runs psql as the superuser
+#   start [OPTION...]     runs the server, and creates the database the first time
+#   dump                  writes all roles and databases to dump.sql, while the server runs
+#   restore [OPTION...]   creates the data from dump.sql, with the newest installed version
+#   check [OPTION...]     tries that with the dump on standard input, at most once a week
+#   import [--replace]    makes the output of pg_dump on standard input the application's database
+#   wait                  waits until the application can log in
+#   psql [OPTION...]      runs psql as the application
+#   admin [OPTION...]     runs psql as the superuser
 #
 # The login comes from DATABASE_URL, or else from PGUSER, PGPASSWORD and the like.
 set -euo pipefail
+
+# An import fills this database, which then takes the place of the application's.
+readonly INCOMING=unfinished_import
 
 fail() {
   echo "$*" >&2
@@ -26,6 +31,10 @@ read_url() {
   export PGPORT=${BASH_REMATCH[5]} PGDATABASE=${BASH_REMATCH[6]}
 }
 
+newest_program() {
+  printf '%s\n' /usr/lib/postgresql/*/bin/"$1" | sort -V | tail -n 1
+}
+
 # An upgrade of Debian adds a newer PostgreSQL, which cannot read the existing data.
 choose_programs() {
   local version server
@@ -35,7 +44,7 @@ choose_programs() {
     [[ -x $server ]] ||
       fail "the data need PostgreSQL $version: install postgresql-$version, or restore a backup"
   else
-    server=$(printf '%s\n' /usr/lib/postgresql/*/bin/postgres | sort -V | tail -n 1)
+    server=$(newest_program postgres)
     [[ -x $server ]] || fail 'PostgreSQL is missing: musterctl setup HOST... --install postgresql'
   fi
   PATH=${server%/*}:$PATH
@@ -91,22 +100,248 @@ start() {
 dump() {
   # A dump that has filled the disk would stop the server too.
   trap 'rm -f "$DUMP.partial"' EXIT
-  as_superuser "$DATA" pg_dumpall --file="$DUMP.partial"
+  as_superuser "$DATA" pg_dumpall --exclude-database="$INCOMING" --file="$DUMP.partial"
   mv "$DUMP.partial" "$DUMP"
+}
+
+# Copies a dump from standard input, with the changes that it needs to load. Rows and quoted text
+# are never changed. With a role as its argument, it makes that the owner of everything.
+#
+# A dump loads with an empty search_path, so a function that names another one without its schema
+# fails in a generated column or an index. Since version 17, CREATE INDEX even ignores the session's
+# path. So the functions have a path of their own during the load, and lose it again at the end.
+adapt_dump() {
+  perl /dev/fd/3 "$@" 3<<'PERL'
+use strict;
+$SIG{PIPE} = 'DEFAULT';
+my ($owner) = @ARGV;
+my $last_comment = $owner ? 'database dump complete' : 'database cluster dump complete';
+my $name = qr/("[^"]*")+|\w+/;
+my ($statement, $quote, $is_complete, $has_tables, $has_paths) = ('', '');
+
+my $set_paths = q{DO $$ DECLARE each oid; BEGIN
+  PERFORM set_config('search_path', concat_ws(', ',
+    (SELECT nullif(reset_val, '') FROM pg_settings WHERE name = 'search_path'),
+    (SELECT string_agg(quote_ident(nspname), ', ' ORDER BY oid) FROM pg_namespace WHERE nspname !~ '^pg_'),
+    'only_during_load'), true);
+  FOR each IN SELECT p.oid FROM pg_proc p JOIN pg_language l ON l.oid = prolang
+    WHERE p.oid >= 16384 AND prokind = 'f' AND lanname NOT IN ('c', 'internal')
+    AND coalesce(proconfig::text, '') !~ 'search_path='
+  LOOP EXECUTE format('ALTER FUNCTION %s SET search_path FROM CURRENT', each::regprocedure); END LOOP;
+END $$;};
+
+# The dump's event triggers must not see this.
+my $reset_paths = q{SET session_replication_role = replica; DO $$ DECLARE each oid; BEGIN
+  FOR each IN SELECT oid FROM pg_proc WHERE proconfig::text ~ 'only_during_load'
+  LOOP EXECUTE format('ALTER FUNCTION %s RESET search_path', each::regprocedure); END LOOP;
+END $$;};
+
+sub as_superuser {
+  return $owner ? qq{RESET ROLE;\n@_\nSET ROLE "$owner";\n} : "@_\n";
+}
+
+sub finish_database {
+  print as_superuser("ANALYZE; $reset_paths") if $has_tables;
+  $has_tables = $has_paths = 0;
+}
+
+# Returns what an import runs in place of the statement in $_.
+sub for_import {
+  die "The dump must have one database: use pg_dump without --create, and not pg_dumpall.\n"
+    if /^(CREATE (DATABASE|ROLE) |\\connect )/;
+
+  # The roles of the other server do not exist here.
+  return '' if /^(GRANT|REVOKE|ALTER DEFAULT PRIVILEGES|SET SESSION AUTHORIZATION) /;
+  return '' if /^ALTER .* OWNER TO $name;\s*\z/s;
+  # The new database has nothing to drop, and an extension brings its own comment.
+  return '' if /^(DROP |CREATE SCHEMA "?public"?;|COMMENT ON EXTENSION )/;
+  return '' if /^ALTER TABLE .* DROP (DEFAULT|CONSTRAINT (IF EXISTS )?$name);\s*\z/s;
+  # Older versions do not know these.
+  return '' if /^(SET transaction_timeout |\\(un)?restrict |SELECT \* FROM pg_catalog.pg_restore_)/;
+
+  # The application owns those extensions that it may create itself.
+  return "DO \$extension\$ BEGIN $_ EXCEPTION WHEN insufficient_privilege THEN "
+    . as_superuser($_) . "END \$extension\$;\n" if /^CREATE EXTENSION /;
+  # Extensions such as PostGIS have tables, which only the superuser can fill.
+  return as_superuser($_) if /^(INSERT INTO |SELECT pg_catalog.setval)/;
+  return $_;
+}
+
+# Returns whether the line in $_ ends a statement. $quote is the quotation that it leaves open.
+sub ends_statement {
+  while ($quote ? /\Q$quote\E/gc : /(['"]|(?<![\w\$])\$\w*\$|--.*)/gc) {
+    $quote = $quote || $1 =~ /^--/ ? '' : $1;
+  }
+  return !$quote && (/;\s*$/ || $statement =~ /^\\/);
+}
+
+sub copy_rows {
+  print "RESET ROLE;\n" if $owner;
+  print;
+  while (my $row = <STDIN>) {
+    print $row;
+    next if $row !~ /^\\\.\r?$/;
+    print qq{SET ROLE "$owner";\n} if $owner;
+    return;
+  }
+}
+
+print qq{SET ROLE "$owner";\n} if $owner;
+while (<STDIN>) {
+  if ($statement eq '' && /^(--|\s*$)/) {
+    $is_complete = 1 if /^-- PostgreSQL $last_comment/;
+    next;
+  }
+  $statement .= $_;
+  next unless ends_statement();
+  ($_, $statement) = ($statement, '');
+
+  finish_database() if /^\\connect /;
+  $has_paths = 0 if /^CREATE (FUNCTION|EXTENSION) /;
+  if (!$has_paths && /^(CREATE (UNLOGGED |UNIQUE )?(TABLE|INDEX|MATERIALIZED)|COPY|INSERT) /) {
+    print as_superuser($set_paths);
+    $has_tables = $has_paths = 1;
+  }
+
+  if (/^COPY .* FROM stdin;\s*\z/s) {
+    copy_rows();
+  } elsif ($owner) {
+    print for_import();
+  } elsif ($_ ne "CREATE ROLE postgres;\n") {
+    print;
+  }
+}
+
+die "The dump is incomplete: it lacks the line \"-- PostgreSQL $last_comment\".\n"
+  unless $is_complete && $statement eq '';
+finish_database();
+PERL
+}
+
+# Takes options for the server, which has no port. Its caller has to stop it.
+start_draft() {
+  local options='-c listen_addresses= -c fsync=off -c log_min_messages=fatal -c shared_buffers=32MB'
+  options+=' -c wal_level=minimal -c max_wal_senders=0 -c max_wal_size=256MB'
+  create_draft
+  pg_ctl start --silent --timeout=3600 -D "$DRAFT" -o "$options -k $DRAFT ${*@Q}"
+}
+
+load_draft() {
+  adapt_dump | as_superuser "$DRAFT" psql -Xq -v ON_ERROR_STOP=1 postgres >/dev/null
+}
+
+discard_draft() {
+  pg_ctl stop --silent -D "$DRAFT" --mode=immediate 2>/dev/null || true
+  rm -rf "$DRAFT"
 }
 
 restore() {
   [[ ! -e $DATA ]] || fail "$DATA exists, and is not replaced: use musterctl data restore"
-  create_draft
-  trap 'pg_ctl stop --silent -D "$DRAFT" --mode=immediate' EXIT
-  pg_ctl start --silent -D "$DRAFT" -o "-c listen_addresses= -c fsync=off -c log_min_messages=fatal -k $DRAFT"
-  # initdb has created the superuser already.
-  LC_ALL=C sed '0,/^CREATE ROLE postgres;$/{//d}' "$DUMP" |
-    as_superuser "$DRAFT" psql -Xq -v ON_ERROR_STOP=1 postgres >/dev/null
-  as_superuser "$DRAFT" vacuumdb --quiet --all --analyze-only
+  trap discard_draft EXIT
+  start_draft "$@"
+  load_draft <"$DUMP"
   pg_ctl stop --silent -D "$DRAFT" --timeout=3600
-  trap - EXIT
   finish_draft
+}
+
+has_room() {
+  (($(df --output=avail -B1 "$CACHE_DIRECTORY" | tail -n 1) >= $1))
+}
+
+# A check that has failed or was killed is repeated at the next call.
+check() {
+  local stamp=$CACHE_DIRECTORY/checked size reserve load
+  discard_draft
+  if [[ -e $stamp && -n $(find "$stamp" -newermt '7 days ago' ! -newermt now) ]]; then
+    echo "The last check was on $(date -r "$stamp" +%F), so none is due."
+    return
+  fi
+
+  # The real database may be on this disk, and needs room for its writes and its next dump.
+  size=$(stat -c %s -)
+  reserve=$((size + 2 ** 30))
+  if ! has_room $((reserve + 2 * size)); then
+    echo "The dump is not checked, because that needs $(numfmt --to=iec $((reserve + 2 * size))) of free space."
+    return
+  fi
+
+  trap discard_draft EXIT
+  start_draft "$@"
+  load_draft <&0 &
+  load=$!
+  # Indexes can make the data much larger than their dump.
+  while kill -0 "$load" 2>/dev/null; do
+    if ! has_room "$reserve"; then
+      touch "$stamp"
+      echo 'The check is put off for a week, because it would fill the disk.'
+      return
+    fi
+    sleep 0.5
+  done
+  wait "$load" || fail 'The dump does not load, so its backup cannot be restored.'
+
+  touch "$stamp"
+  echo 'The dump loads.'
+}
+
+query() {
+  admin -XAtq -v ON_ERROR_STOP=1 -d postgres "$@"
+}
+
+# Prints the dump on standard input as SQL. `start` is its first five bytes, which are read already.
+print_as_sql() {
+  local start=$1
+  if [[ $start == PGDMP ]]; then
+    "$(newest_program pg_restore)" --file=- < <(printf %s "$start" && cat) ||
+      fail 'If the dump is too new for this pg_restore, convert it with your own: pg_restore -f old.sql FILE'
+  else
+    printf %s "$start"
+    cat
+  fi
+}
+
+# The first rename keeps new sessions out, and waits five seconds for the others to end.
+switch_to_incoming() {
+  local former=$1 oid renames
+  oid=$(query -c "SELECT oid FROM pg_database WHERE datname = '$PGDATABASE'")
+  query -1 -c "ALTER DATABASE \"$PGDATABASE\" RENAME TO \"$former\"" \
+    -c "ALTER DATABASE $INCOMING RENAME TO \"$PGDATABASE\"" &
+  renames=$!
+  while kill -0 "$renames" 2>/dev/null; do
+    query -c "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datid = $oid" >/dev/null
+    sleep 0.2
+  done
+  wait "$renames"
+}
+
+discard_incoming() {
+  query -c 'SET client_min_messages = error' -c "DROP DATABASE IF EXISTS $INCOMING WITH (FORCE)"
+}
+
+import() {
+  local start tables former
+  [[ ! -t 0 && $* =~ ^(--replace)?$ ]] || fail 'usage: import [--replace] <DUMP'
+  LC_ALL=C read -r -N 5 start || true
+  [[ $start == PGDMP || $start == --* ]] ||
+    fail 'The input is no plain or custom dump of pg_dump. If it is compressed, unpack it first.'
+
+  exec 9<"$DATA/PG_VERSION"
+  flock -n 9 || fail 'Another import is running.'
+
+  # Standard input has the dump, so the user cannot answer a question there.
+  tables=$(query -d "$PGDATABASE" -c 'SELECT relid::regclass FROM pg_stat_user_tables ORDER BY relname LIMIT 10')
+  [[ -z $tables || $* == --replace ]] ||
+    fail "The database has tables already, such as ${tables//$'\n'/, }. To replace them all, use: import --replace"
+
+  discard_incoming
+  trap discard_incoming EXIT
+  query -c "CREATE DATABASE $INCOMING OWNER \"$PGUSER\" TEMPLATE template0"
+  print_as_sql "$start" | adapt_dump "$PGUSER" | query -d "$INCOMING" >/dev/null ||
+    fail 'The import has failed, and the database is unchanged.'
+
+  former=${PGDATABASE::40}_before_$(date -u +%Y%m%d_%H%M%S)
+  switch_to_incoming "$former"
+  echo "The dump is imported. The former database stays until you run: admin -c 'DROP DATABASE \"$former\"'"
 }
 
 wait_for_login() {
@@ -122,13 +357,20 @@ admin() {
 
 [[ -z ${DATABASE_URL-} ]] || read_url
 case ${1-} in
-  start | dump | restore | admin)
+  start | dump | restore | import | admin)
     readonly DATA=$STATE_DIRECTORY/data DRAFT=$STATE_DIRECTORY/draft DUMP=$STATE_DIRECTORY/dump.sql
+    umask 077
+    choose_programs
+    "$@"
+    ;;
+  check)
+    # The check has no data of its own, so it uses the same version as a restore.
+    readonly DATA='' DRAFT=$CACHE_DIRECTORY/draft
     umask 077
     choose_programs
     "$@"
     ;;
   wait) wait_for_login ;;
   psql) exec "$@" ;;
-  *) fail 'the first argument must be start, dump, restore, wait, psql or admin' ;;
+  *) fail 'the first argument must be start, dump, restore, check, import, wait, psql or admin' ;;
 esac

@@ -86,6 +86,25 @@ test('a restore brings the data back, and keeps a newer password', async () => {
   await expect(sh(`psql ${url.href} -c ''`)).rejects.toThrow('password authentication failed');
 });
 
+test('the check loads the dump, and status shows the error of one that does not load', async () => {
+  await sh('musterctl data backup shop-db');
+  await sh(`echo 'broken;' >>/var/lib/shop-db/dump.sql; rm -f /var/cache/shop-db-check/checked`);
+  await expect(sh('musterctl run shop-db-check')).rejects.toThrow('does not load');
+  await untilText(() => sh('musterctl status'), /shop-db-check.*syntax error/s);
+
+  await sh('musterctl data backup shop-db');
+  expect(await sh('musterctl run shop-db-check 2>&1')).toContain('The dump loads.');
+  expect(await sh('ls /var/cache/shop-db-check/')).toBe('checked');
+});
+
+test('an import replaces the tables only when it is told to', async () => {
+  await sh(`musterctl run shop-db -- sh -c 'pg_dump -Fc "$DATABASE_URL"' >../old.dump`);
+  await script(`psql -c 'DELETE FROM runs'`);
+  await expect(script('import <../old.dump')).rejects.toThrow('--replace');
+  await script('import --replace <../old.dump');
+  expect(await script(`psql -Atc 'TABLE runs'`)).toBe('1\n2');
+});
+
 test('neither data of another version nor a broken dump lead to an empty database', async () => {
   await sh('musterctl stop shop-db; echo 12 >/var/lib/shop-db/data/PG_VERSION');
   await expect(script('start')).rejects.toThrow('the data need PostgreSQL 12');
