@@ -74,7 +74,7 @@ export const projectApplyRequest = strictObject(
     adopt: optionalBoolean('Takes over units that belong to no project, or to another one.'),
     reset: optionalBoolean('Also undoes what was changed by hand.'),
     force: optionalBoolean(
-      'Accepts options of `[X-Fleet]` that look misspelt, a volume or container name of another project, and keys that podman is too old for.',
+      'Accepts options of `[X-Fleet]` that look misspelt, a volume or container name of another project, keys that podman is too old for, and the loss of a layer in `[X-Layer]`.',
     ),
     atomic: optionalBoolean(
       'With `units`: the leader undoes the revision if a unit fails, unless that could harm data.',
