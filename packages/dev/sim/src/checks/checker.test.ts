@@ -301,6 +301,23 @@ test.each<[string, Invariant[], (planted: CheckerFixture) => Promise<void> | voi
   expect(found.map(({ invariant }) => invariant)).toEqual(expected);
 });
 
+test.each<[string, boolean, (planted: CheckerFixture) => void]>([
+  ['waits for a machine', false, () => undefined],
+  ['has changed since', true, (p) => p.submit(plain, 'launched', 1)],
+  ['is destroyed', true, (p) => p.put(`unit/${plain}`, null)],
+])('the failover history of a unit that %s is a leftover: %s', async (_name, expected, plant) => {
+  const planted = new CheckerFixture();
+  planted.submit(plain);
+  const unitRevision = planted.world.units.get(plain)?.revision;
+  const failures = { attempts: 0, machines: [], unitRevision };
+  planted.put(`placement/${plain}`, { machines: [], failures });
+
+  plant(planted);
+
+  const found = await differences(planted);
+  expect(found.some(({ invariant }) => invariant === 'I10')).toBe(expected);
+});
+
 test.each<[string, Invariant | undefined, (planted: CheckerFixture) => void]>([
   ['nothing is written', undefined, () => undefined],
   ['a state is written', 'R1', (p) => p.put(`state/m1/${plain}`, {})],

@@ -1,3 +1,4 @@
+import type { RescheduleHistory } from '@muster/core';
 import { canTake } from './can-take.ts';
 import type { ClusterView, Difference, Machine } from './can-take.ts';
 import { isRollingHeld, movesUnderWay } from './settled-moves.ts';
@@ -175,9 +176,19 @@ function leftovers({ world }: ClusterView): Difference[] {
       continue;
     // The placement says that the unit has had its turn in a rolling update.
     if (world.units.get(unit)?.isRolling === true) continue;
+    if (isCurrentFailoverHistory(value['failures'], world.units.get(unit)?.revision)) continue;
     if (world.assignmentsOf(unit).length === 0) add(unit, `placement/${unit} is left`);
   }
   return found;
+}
+
+/**
+ * A unit that has lost its machine keeps this history until it has run on another one, even if none
+ * can take it for now. It has to go when the unit is changed or destroyed.
+ */
+function isCurrentFailoverHistory(stored: unknown, unitRevision: number | undefined): boolean {
+  const failures = stored as RescheduleHistory | undefined;
+  return failures?.attempts === 0 && failures.unitRevision === unitRevision;
 }
 
 /** Records what is written to the store while the cluster is settled. */
