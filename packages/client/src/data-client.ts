@@ -1,5 +1,5 @@
 import type { DataOperationRequest } from '@muster/protocol';
-import { nullIfUnsupported } from './api-error.ts';
+import { explainMissingRoute, nullIfUnsupported } from './api-error.ts';
 import { longPoll } from './calls.ts';
 import type { Call } from './calls.ts';
 
@@ -14,8 +14,14 @@ export function dataOperationClient(call: Call) {
     /** Like `dataRestorePlan`, for a restore that continues the unit's unfinished one. */
     repeatedDataRestorePlan: (name: string, machine?: string) =>
       call('GET /v1/units/{name}/data-restore-plan', { name, query: { repeat: true, machine } }),
-    beginDataOperation: (name: string, request: DataOperationRequest) =>
-      call('POST /v1/units/{name}/data-operation', { name, body: request }),
+    beginDataOperation: (name: string, request: DataOperationRequest, skipStartCheck = false) =>
+      call('POST /v1/units/{name}/data-operation', {
+        name,
+        body: request,
+        query: { skipStartCheck },
+      }),
+    undoDataRestore: (name: string) =>
+      call('POST /v1/units/{name}/data-undo', { name }).catch(explainMissingRoute('data undo')),
     cancelDataOperation: (name: string, force = false) =>
       call('DELETE /v1/units/{name}/data-operation', { name, query: { force } }),
   };

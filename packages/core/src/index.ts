@@ -150,13 +150,19 @@ export type { VersionedFeature } from './model/feature-versions.ts';
 export type { StickyPin, StickyPinFields } from './model/pin.ts';
 export {
   canCancelDataOperation,
+  canUndoDataRestore,
   dataOperationCommand,
   dataOperationHelperPrefix,
   dataOperationKinds,
   dataOperationPhases,
   dataOperationResults,
 } from './model/data-operation.ts';
-export type { DataOperation, DataOperationState, SnapshotSource } from './model/data-operation.ts';
+export type {
+  DataOperation,
+  DataOperationState,
+  OriginalData,
+  SnapshotSource,
+} from './model/data-operation.ts';
 export { dataMoveHelperPrefix } from './model/pin.ts';
 export { localDataMounts, stateDirectoriesOf } from './options/sticky.ts';
 export { unique } from './options/option-values.ts';

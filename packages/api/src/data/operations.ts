@@ -4,21 +4,24 @@ import {
   requestDataOperation,
   withoutOperationOf,
 } from '@muster/control/data/request-operation';
+import { requestDataUndo } from '@muster/control/data/request-undo';
 import {
+  backedUpDirectories,
   backupUnitsOf,
+  canUndoDataRestore,
   currentBackupFaults,
   currentFactsOf,
+  dataOutside,
   mergeTimerHistory,
   stoppedForBackup,
   unitsTiedTo,
   unitsWithBackup,
-  backedUpDirectories,
-  dataOutside,
 } from '@muster/core';
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
 import type { DataBackupsBody, DataOperationBody } from '@muster/protocol';
 import {
   dataOperationCancelQuery,
+  dataOperationQuery,
   dataOperationRequest,
   dataRestoreQuery,
 } from '@muster/protocol/schemas/data-schemas';
@@ -53,7 +56,7 @@ export const dataOperations = defineOperations({
   '/v1/data-operations': {
     GET: {
       ...snapshotGetOperation(
-        'Lists the latest move with data or restore of each unit, until a week after its end.',
+        'Lists the latest move with data or restore of each unit, until a week after its end, or as long as it can be undone.',
         (snapshot) => ({
           revision: snapshot.revision,
           operations: [...snapshot.dataOperations.values()].map(renderOperation),
@@ -69,6 +72,7 @@ export const dataOperations = defineOperations({
       summary: 'Asks the leader to move a unit with its data, or to restore its data.',
       description:
         'If the same operation is under way, it is returned. One that has failed halfway is continued.',
+      query: dataOperationQuery,
       errors: [
         'conflict',
         'machine-unreachable',
@@ -82,7 +86,11 @@ export const dataOperations = defineOperations({
         const request = await readValidJson(exchange, dataOperationRequest);
         addAuditFields(exchange.req, request);
         const writer = writeContextOf(exchange, context);
-        const { revision, operation } = await requestDataOperation(writer, name, request);
+        const skipsStartCheck =
+          validateQuery(dataOperationQuery, exchange.query).skipStartCheck === 'true';
+        const { revision, operation } = await requestDataOperation(writer, name, request, {
+          skipsStartCheck,
+        });
         return { revision, operation: operation && renderOperation(operation) };
       },
     },
@@ -96,6 +104,25 @@ export const dataOperations = defineOperations({
         addAuditFields(exchange.req, { force });
         const writer = writeContextOf(exchange, context);
         const { revision, operation } = await cancelDataOperation(writer, name, force);
+        return { revision, operation: operation && renderOperation(operation) };
+      },
+    },
+  },
+  '/v1/units/{name}/data-undo': {
+    POST: {
+      changesUnits: true,
+      summary: 'Asks the leader to return to the data that the latest restore has replaced.',
+      errors: [
+        'conflict',
+        'machine-unreachable',
+        'not-found',
+        'not-now',
+        'older-version',
+        'store-full',
+      ],
+      handle: async (exchange, context) => {
+        const writer = writeContextOf(exchange, context);
+        const { revision, operation } = await requestDataUndo(writer, unitNameInPath(exchange));
         return { revision, operation: operation && renderOperation(operation) };
       },
     },
@@ -120,6 +147,10 @@ function renderOperation(operation: DataOperation): DataOperationBody {
     launched,
     loaded: operation.loaded,
     oldData,
+    ...(operation.isUndo && { undo: true }),
+    ...(operation.original && { oldDataOn: operation.original.machine }),
+    ...(operation.hasStartFailed && { startFailed: true }),
+    ...(canUndoDataRestore(operation) && { canUndo: true }),
     messages: operation.messages,
     bytes: operation.bytes ?? null,
     waitsFor: operation.waitsFor ?? null,

@@ -41,7 +41,7 @@ async function begin(context: CommandContext, request: DataRequest): Promise<Dat
   const needsLeader = source !== undefined || isPartial;
   const stored = await context
     .connect()
-    .beginDataOperation(unit, body)
+    .beginDataOperation(unit, body, request.waitForStart === false)
     .catch(fallbackOnErrorCodes(needsLeader ? [] : unsupportedCodes, null));
   if (stored === null) {
     context.terminal.printError(

@@ -62,7 +62,7 @@ export async function followOperation(
   if (phase !== 'over') terminal.printError(`warning: ${unfinishedText(request, launched, end)}`);
   const why = (operation.error ?? '').split('\n').map(escapeControls).join('\n');
   const error = isInterrupted ? new InterruptedError('interrupted') : new CommandFailedError(why);
-  const isUndone = phase === 'over' && result !== 'abandoned';
+  const isUndone = phase === 'over' && result !== 'abandoned' && operation.startFailed !== true;
   return { state, launched: isUndone ? launched : [], revision, error };
 }
 

@@ -3,9 +3,12 @@ import type { DataOperationBody } from '@muster/protocol';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { hostnameResolver } from '../connection/find-machine.ts';
+import { confirm } from '../output/confirm.ts';
+import type { ConfirmOptions } from '../output/confirm.ts';
 import { formatByteSize } from '../output/plain-text.ts';
 import { formatTable } from '../output/table.ts';
 import { ageText } from '../output/time-text.ts';
+import { awaitOutcome } from './carry-out.ts';
 import { followOperation } from './follow-operation.ts';
 
 /** Implements `musterctl data status`. */
@@ -13,9 +16,13 @@ export async function listOperations(context: CommandContext): Promise<void> {
   const operations = await context.connect().dataOperations();
   const nameOf = await hostnameResolver(context.connect());
   const rows = operations.map((each) =>
-    [each.unit, each.kind, nameOf(each.to), ageText(each.at, Date.now()), stateText(each)].map(
-      escapeControls,
-    ),
+    [
+      each.unit,
+      each.undo ? 'undo' : each.kind,
+      nameOf((each.undo && each.oldDataOn) || each.to),
+      ageText(each.at, Date.now()),
+      stateText(each),
+    ].map(escapeControls),
   );
   await context.printResult(operations, () =>
     formatTable(['UNIT', 'KIND', 'TO', 'AGE', 'STATE'], rows, false),
@@ -52,6 +59,8 @@ export async function cancelOperation(
   terminal.print(
     `The ${kind} of ${unit} has ended. The units and all copies of their data stay as they are.`,
   );
+  if (operation.canUndo === true)
+    terminal.print(`To return to the old data: musterctl data undo ${unit}`);
   if (launched.length + loaded.length === 0) return;
   terminal.print('If their data are complete, run:');
   if (kind === 'restore') {
@@ -64,4 +73,44 @@ export async function cancelOperation(
   }
   if (loaded.length > 0) terminal.print(`  musterctl load --no-block ${loaded.join(' ')}`);
   if (launched.length > 0) terminal.print(`  musterctl start ${launched.join(' ')}`);
+}
+
+/** Implements `musterctl data undo`. */
+export async function undoRestore(
+  context: CommandContext,
+  unit: string,
+  options: ConfirmOptions & { readonly timeout?: number },
+): Promise<void> {
+  const { terminal } = context;
+  const client = context.connect();
+  const nameOf = await hostnameResolver(client);
+
+  // Without such a restore, the request is refused with the reason, or follows a running undo.
+  const restore = (await client.dataOperations()).find((each) => each.unit === unit);
+  if (restore?.canUndo === true) {
+    const home = escapeControls(nameOf(restore.oldDataOn ?? ''));
+    terminal.printError(
+      `Its present data are set aside, with all that ${unit} has written since its restore.`,
+    );
+    await confirm(terminal, options, `Stop ${unit}, and return to its old data on ${home}?`);
+  }
+
+  const { operation, revision } = await client.undoDataRestore(unit);
+  if (operation === null) return;
+  const request = {
+    kind: 'restore',
+    isUndo: true,
+    unit,
+    to: operation.to,
+    nameOf,
+    timeout: options.timeout,
+  } as const;
+  await awaitOutcome(
+    context,
+    request,
+    await followOperation(context, request, { operation, revision }),
+  );
+  terminal.print(
+    escapeControls(`${unit} has its old data again, on ${nameOf(operation.oldDataOn ?? '')}.`),
+  );
 }

@@ -4,7 +4,7 @@ import { formatByteSize } from '../output/plain-text.ts';
 
 export interface DataRequest extends Pick<
   DataOperationState,
-  'kind' | 'unit' | 'to' | 'source' | 'isPartial'
+  'kind' | 'unit' | 'to' | 'source' | 'isPartial' | 'isUndo'
 > {
   readonly snapshot?: string;
   readonly nameOf: (id: string) => string;

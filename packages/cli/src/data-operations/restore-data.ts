@@ -57,7 +57,7 @@ export async function restoreData(
   const present = begunWith === undefined ? [] : await client.machines();
   const machine = wish.machine ?? present.find(({ id }) => id === earlier?.to)?.id;
   const isSame = begunWith !== undefined && keepsSnapshot && machine === earlier?.to;
-  if (isSame && operation?.result === null) {
+  if (isSame && operation?.result === null && operation.undo !== true) {
     // A new request would restore the data a second time if this operation had just ended.
     const same = { ...request, to: operation.to, snapshot: begunWith };
     const begun = { operation, revision: operation.requestedAt + 1 };

@@ -105,7 +105,7 @@ export const machineHelp = {
   },
   move: {
     details:
-      'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. It can also be moved while it is unloaded or its machine is unreachable. With --with-data, the cluster copies its StateDirectory= and named volumes with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. That goes on if musterctl ends. Ctrl-C cancels it until the copy is verified.',
+      'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. It can also be moved while it is unloaded or its machine is unreachable. With --with-data, the cluster copies its StateDirectory= and named volumes with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. If they fail there before they have written anything, they go back. That goes on if musterctl ends. Ctrl-C cancels it until the copy is verified.',
     examples: [
       ['move ledger node-1', 'moves a service to this machine'],
       ['move --with-data shop-db node-1', 'moves a sticky unit and its data'],
@@ -123,7 +123,7 @@ export const machineHelp = {
   },
   'data restore': {
     details:
-      "It downloads the snapshot, stops the units that share the backup, renames their old data, and starts them with the new data. Without --to, it takes the unit's machine, or lets the scheduler choose if that is unreachable. The cluster goes on if musterctl ends. Ctrl-C cancels the restore during the download.",
+      "It downloads the snapshot, stops the units that share the backup, renames their old data, and starts them with the new data. Without --to, it takes the unit's machine, or lets the scheduler choose if that is unreachable. If that fails, the old data return, unless the units have written to the new ones. The cluster goes on if musterctl ends. Ctrl-C cancels the restore during the download.",
     examples: [
       ['data restore wiki-db', 'restores the latest snapshot'],
       [
@@ -143,13 +143,19 @@ export const machineHelp = {
     examples: [['data repair wiki-db', 'ends the problem of a damaged repository']],
   },
   'data status': {
-    details: 'It lists the latest operation of each unit, until a week after its end.',
+    details:
+      'It lists the latest operation of each unit, until a week after its end, or as long as it can be undone.',
     examples: [['data status', 'shows how far they are, or why they have failed']],
   },
   'data cancel': {
     details:
       'A move can be canceled until its copy is verified, and a restore until its download is complete. With --force, nothing is undone, and stopped units stay stopped.',
     examples: [['data cancel shop-db', 'lets the unit run on with its old data']],
+  },
+  'data undo': {
+    details:
+      'It stops the units, renames their present data, and starts them with the data from before the restore, on the machine that has those. Nothing is deleted. It also ends a restore that has failed halfway.',
+    examples: [['data undo wiki-db', 'takes back a restore of the wrong snapshot']],
   },
   servers: { examples: [['servers', 'shows which servers vote and respond']] },
   'servers list': {

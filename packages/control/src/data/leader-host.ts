@@ -20,6 +20,7 @@ import {
 } from '@muster/data';
 import type { DataCluster, DataOperationHost, DataScript, DataSteps } from '@muster/data';
 import type { ExecTargetBody } from '@muster/protocol';
+import { awaitStart } from './await-start.ts';
 import { awaitCondition, destroyHelper, leaderCluster, originOf } from './leader-cluster.ts';
 import type { OperationTask } from './leader-cluster.ts';
 
@@ -32,8 +33,18 @@ const briefOutageMs = 90_000;
 const restoreOutageMs = 15 * 60_000;
 const maxMessages = 200;
 
-export function leaderHelperName({ unit, requestedAt }: DataOperation): string {
-  return `${dataOperationHelperPrefix}${requestedAt}-${parseUnitName(unit).stem.replace('@', ':')}.service`;
+/** A restore that goes back to another machine needs a second helper there. */
+export function leaderHelperName(
+  { kind, unit, to, requestedAt }: DataOperation,
+  machine = to,
+): string {
+  const role = kind === 'restore' && machine !== to ? 'back-' : '';
+  return `${dataOperationHelperPrefix}${role}${requestedAt}-${parseUnitName(unit).stem.replace('@', ':')}.service`;
+}
+
+export function leaderHelperNames(operation: DataOperation): string[] {
+  const machines = [operation.to, operation.original?.machine];
+  return [...new Set(machines.map((machine) => leaderHelperName(operation, machine)))];
 }
 
 /** Whether the error says nothing about the operation, so that a new task has to continue it. */
@@ -79,14 +90,14 @@ export class LeaderDataOperationHost implements DataOperationHost {
   async helperOn(machine: string): Promise<ExecTargetBody> {
     const { context, view } = this.#task;
     const { kind, unit, id, timeoutMs = helperLoadMs } = this.state();
-    const name = leaderHelperName(this.state());
+    const name = leaderHelperName(this.state(), machine);
     const hostname = this.hostnameOf(machine);
     if (!view.snapshot().units.has(name)) {
-      const file = helperFile(this.state(), (await this.cluster.unit(unit))?.project);
+      const file = helperFile(this.state(), (await this.cluster.unit(unit))?.project, machine);
       await this.cluster.writeUnits([{ name, file, desiredState: 'loaded' }]);
     }
     await awaitCondition(this.#task, (waitedMs) => {
-      if (this.#isAbsent(machine)) throw new MachineAbsentError(`${hostname} is absent`);
+      this.#assertPresent(machine);
       const { states, assignments } = view.snapshot();
       const problem = states.get(name)?.get(machine)?.problem;
       if (problem === null && assignments.get(name)?.has(machine)) return null;
@@ -105,6 +116,12 @@ export class LeaderDataOperationHost implements DataOperationHost {
 
   steps(place: ExecTargetBody, script: DataScript, id: string): DataSteps {
     return this.#task.context.machines.steps(place, script, id, this.#goneSignal(place.machine));
+  }
+
+  awaitStart(units: readonly string[]): ReturnType<typeof awaitStart> {
+    const { to, isUndo, original } = this.state();
+    const machine = isUndo ? (original?.machine ?? to) : to;
+    return awaitStart(this.#task, units, () => this.#assertPresent(machine));
   }
 
   /** Remembers the names, because the record of a machine ends with its lease. */
@@ -131,17 +148,19 @@ export class LeaderDataOperationHost implements DataOperationHost {
     const { operation } = this.#task;
     if (isStoreError(error)) operation.end(error);
     operation.ended.throwIfAborted();
-    const { phase, attempts, waitsFor } = this.state();
+    const { phase, attempts, waitsFor, wayBack, error: failure } = this.state();
     const outage = this.#describeOutage();
     const isTemporary =
       error instanceof ContactLostError ||
-      (error instanceof LockRefusedError && this.#isResumed) ||
+      (error instanceof LockRefusedError && (this.#isResumed || failure !== undefined)) ||
       outage !== null;
     if (!isTemporary || (this.canceled.aborted && phase !== 'reverting')) return false;
     const now = this.clock.monotonic();
-    const stage = `${phase} ${attempts}`;
-    if (this.#failing?.stage !== stage) this.#failing = { stage, since: now };
-    if (now - this.#failing.since >= this.#retryLimitMs(error)) return false;
+    const stage = `${phase} ${attempts} ${wayBack} ${failure}`;
+    const limitMs = this.#retryLimitMs(error);
+    if (this.#failing?.stage !== stage || limitMs === Infinity)
+      this.#failing = { stage, since: now };
+    if (now - this.#failing.since >= limitMs) return false;
     this.#isResumed = true;
     // Readers see this text, so it must not have the output of a step.
     const why =
@@ -154,9 +173,9 @@ export class LeaderDataOperationHost implements DataOperationHost {
     return true;
   }
 
-  /** Removes the helper, and stores the result. */
+  /** Removes the helpers, and stores the result. */
   async end(changes: Pick<DataOperation, 'result' | 'error'>): Promise<void> {
-    await destroyHelper(this.#task, leaderHelperName(this.state()));
+    for (const name of leaderHelperNames(this.state())) await destroyHelper(this.#task, name);
     const endedAt = this.clock.now();
     await this.#task.operation.save({ ...changes, endedAt, bytes: undefined, waitsFor: undefined });
   }
@@ -172,10 +191,17 @@ export class LeaderDataOperationHost implements DataOperationHost {
 
   /** An operation waits for an absent machine only if the units cannot run without that machine. */
   #retryLimitMs(error: unknown): number {
-    const { kind, phase, to } = this.state();
-    if (phase === (kind === 'move' ? 'switching' : 'starting')) return Infinity;
-    if (kind === 'restore' && (phase === 'stopped' || phase === 'switching'))
-      return restoreOutageMs;
+    const { kind, phase, to, original, wayBack } = this.state();
+    const hasFailed = this.state().error !== undefined;
+    if (kind === 'move') {
+      if (phase === 'switching') return Infinity;
+    } else if (wayBack !== undefined) {
+      const onlyLeavesTarget = wayBack === 'done' && to !== original?.machine;
+      if (!(onlyLeavesTarget && this.#isAbsent(to))) return restoreOutageMs;
+    } else if (phase === 'starting') {
+      if (!hasFailed || this.#isAbsent(to)) return Infinity;
+    } else if ((phase === 'stopped' || phase === 'switching') && !hasFailed) return restoreOutageMs;
+
     return error instanceof MachineAbsentError || this.#isAbsent(to) ? 0 : briefOutageMs;
   }
 
@@ -192,6 +218,11 @@ export class LeaderDataOperationHost implements DataOperationHost {
     void untilAborted(signal).then(unsubscribe);
     this.#goneSignals.set(machine, signal);
     return signal;
+  }
+
+  #assertPresent(machine: string): void {
+    const hostname = this.hostnameOf(machine);
+    if (this.#isAbsent(machine)) throw new MachineAbsentError(`${hostname} is absent`);
   }
 
   #isAbsent(machine: string): boolean {

@@ -3,10 +3,16 @@ import {
   currentFileOf,
   dataOperationCommand,
   InvalidInputError,
+  machinesTooOldFor,
   messageOf,
   NotFoundError,
 } from '@muster/core';
-import type { ClusterSnapshot, DataOperation, DataOperationState } from '@muster/core';
+import type {
+  ClusterSnapshot,
+  DataOperation,
+  DataOperationState,
+  OriginalData,
+} from '@muster/core';
 import { clientHelperName, inheritedState, initialState, parseClientHelper } from '@muster/data';
 import type { StoredUnitFile } from '@muster/data';
 import type { DataOperationRequest } from '@muster/protocol';
@@ -17,7 +23,7 @@ import { retryWithSnapshot } from '../common/retry.ts';
 import { planDataMove } from '../machines/plan-data-move.ts';
 import { planDataRestore } from './plan-data-restore.ts';
 
-interface StoredOperation {
+export interface StoredOperation {
   readonly revision: number;
   /** Null if the unit of a move is on that machine already. */
   readonly operation: DataOperation | null;
@@ -25,7 +31,7 @@ interface StoredOperation {
 
 type Wish = DataOperationRequest & { readonly unit: string };
 
-const busyText = 'the operation is changing, try again';
+export const busyText = 'the operation is changing, try again';
 /** More attempts than usual, because the leader writes the record before each step. */
 const maxCancelAttempts = 30;
 
@@ -57,6 +63,7 @@ export async function requestDataOperation(
   writer: PlanningWriteContext,
   unit: string,
   request: DataOperationRequest,
+  { skipsStartCheck = false } = {},
 ): Promise<StoredOperation> {
   const { kind, machine, timeoutMs } = request;
   if ((kind === 'restore') !== (request.snapshot !== undefined))
@@ -68,7 +75,7 @@ export async function requestDataOperation(
     const { revision } = snapshot;
     const stored = snapshot.dataOperations.get(unit);
     if (stored !== undefined && stored.result === undefined) {
-      if (stored.to === machine && stored.snapshot === request.snapshot)
+      if (stored.to === machine && stored.snapshot === request.snapshot && !stored.isUndo)
         return { revision, operation: stored };
       const hasLostTarget = stored.kind === 'restore' && !snapshot.machines.has(stored.to);
       if (!hasLostTarget) throw unfinishedError(snapshot, stored);
@@ -80,8 +87,9 @@ export async function requestDataOperation(
     const state = plan(writer, snapshot, { ...request, unit }, earlier);
     if (state === null) return { revision, operation: null };
     assertLeaderReaches(snapshot, state);
-    return store(writer, {
+    return storeOperation(writer, {
       ...state,
+      skipsStartCheck: skipsStartCheck || undefined,
       origin: writer.origin,
       requestedAt: revision,
       timeoutMs,
@@ -109,16 +117,27 @@ function planMove(
   if (earlier === null) {
     const { from, units } = planDataMove(snapshot, writer.explainer, { name: unit, machine: to });
     if (from === to) return null;
-    const fresh = initialState({ kind, unit, from, to, units }, now);
+    const fresh = {
+      ...initialState({ kind, unit, from, to, units }, now),
+      original: originalOn(snapshot, from),
+    };
     // By the id, the new machine recognizes a copy that an undone move could not remove.
     const last = snapshot.dataOperations.get(unit);
     const isUndone = last?.result === 'failed' || last?.result === 'canceled';
-    return isUndone && last.from === from && last.to === to ? { ...fresh, id: last.id } : fresh;
+    // After a failed start, that id is in the names of the directories that were set aside.
+    const keepsId =
+      isUndone && last.from === from && last.to === to && last.fingerprints === undefined;
+    return keepsId ? { ...fresh, id: last.id } : fresh;
   }
   if (earlier.to !== to) throw unfinishedError(snapshot, earlier);
   const state = initialState({ kind, unit, from: earlier.from, to, units: [unit] }, now);
   // The state of a musterctl may still change, so the leader takes it over once it has the locks.
-  return { ...state, id: earlier.id, ...(stored && inheritedState(state, stored)) };
+  return {
+    ...state,
+    id: earlier.id,
+    original: stored?.original,
+    ...(stored && inheritedState(state, stored)),
+  };
 }
 
 function planRestore(
@@ -133,13 +152,23 @@ function planRestore(
     ...initialState({ kind, unit, to, units, snapshot: wish.snapshot }, writer.clock.now()),
     source: wish.source,
     isPartial: wish.partial || undefined,
+    original: originalOn(snapshot, snapshot.pins.get(unit)?.machine),
   };
-  if (stored === undefined || stored.phase === 'reverting') return state;
+  if (stored === undefined || (stored.phase === 'reverting' && stored.wayBack === undefined))
+    return state;
+
   // A record from a backup does not know what has happened to the data since.
-  const phase = writer.units.dataOperations.isFromBackup(stored, snapshot)
-    ? 'stopped'
-    : stored.phase;
-  return { ...state, ...inheritedState(state, { ...stored, phase }) };
+  const known: DataOperation = writer.units.dataOperations.isFromBackup(stored, snapshot)
+    ? { ...stored, phase: 'stopped', original: undefined }
+    : stored;
+  return { ...state, ...inheritedState(state, known) };
+}
+
+/** An older leader would end an operation on its way back, and leave the units stopped. */
+function originalOn(snapshot: ClusterSnapshot, machine = ''): OriginalData | undefined {
+  const canGoBack =
+    snapshot.machines.has(machine) && machinesTooOldFor(snapshot, 'dataUndo').length === 0;
+  return canGoBack ? { machine } : undefined;
 }
 
 /** The plans refuse units with an unfinished operation, so they must not see the one that they serve. */
@@ -150,7 +179,7 @@ export function withoutOperationOf(snapshot: ClusterSnapshot, unit: string): Clu
 }
 
 /** musterctl may still reach a machine without a TCP listener, through that machine's socket. */
-function assertLeaderReaches(
+export function assertLeaderReaches(
   { machines, leader }: ClusterSnapshot,
   { from, to }: DataOperationState,
 ): void {
@@ -160,7 +189,7 @@ function assertLeaderReaches(
   }
 }
 
-function unfinishedError(
+export function unfinishedError(
   { machines }: ClusterSnapshot,
   state: DataOperationState | DataOperation,
 ): RequestError {
@@ -190,12 +219,13 @@ export function cancelDataOperation(
     if (force) {
       const error = `${writer.origin.by} has ended the ${stored.kind} by force`;
       const end = { error, endedAt: writer.clock.now(), waitsFor: undefined, bytes: undefined };
-      return store(writer, { ...stored, ...end, phase: 'over', result: 'abandoned' });
+      return storeOperation(writer, { ...stored, ...end, phase: 'over', result: 'abandoned' });
     }
     if (stored.result === undefined) {
       if (stored.isCanceled || stored.phase === 'reverting')
         return { revision: snapshot.revision, operation: stored };
-      if (canCancelDataOperation(stored)) return store(writer, { ...stored, isCanceled: true });
+      if (canCancelDataOperation(stored))
+        return storeOperation(writer, { ...stored, isCanceled: true });
     }
     const remedy = 'say --force to end it and leave the units and their data as they are';
     throw new RequestError(
@@ -207,7 +237,7 @@ export function cancelDataOperation(
 }
 
 /** Returns null after a conflict. */
-async function store(
+export async function storeOperation(
   { units }: WriteContext,
   operation: DataOperation,
 ): Promise<StoredOperation | null> {

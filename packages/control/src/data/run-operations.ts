@@ -1,5 +1,6 @@
 import {
   abortable,
+  canUndoDataRestore,
   CommandFailedError,
   dataOperationHelperPrefix,
   messageOf,
@@ -13,7 +14,7 @@ import { destroyUnits } from '../units/destroy-units.ts';
 import { ClaimedOperation } from './claimed-operation.ts';
 import { destroyHelper } from './leader-cluster.ts';
 import type { DataOperationContext, OperationTask } from './leader-cluster.ts';
-import { isStoreError, leaderHelperName, LeaderDataOperationHost } from './leader-host.ts';
+import { isStoreError, leaderHelperNames, LeaderDataOperationHost } from './leader-host.ts';
 import { clientOperationOf } from './request-operation.ts';
 
 /** The result stays this long for a user whose musterctl has not seen it. */
@@ -53,7 +54,7 @@ export async function runDataOperations(
     if (snapshot.leader?.machine !== self.machineId || isRestorePending(snapshot.restore)) return;
     const records = [...snapshot.dataOperations.values()];
     for (const record of records.filter(({ unit }) => !running.has(unit))) {
-      if (record.result !== undefined) await expire(context, record);
+      if (record.result !== undefined) await expire(context, snapshot, record);
       else if (units.dataOperations.isFromBackup(record, snapshot)) await abandon(context, record);
       else void start(await units.cluster(), record);
     }
@@ -127,8 +128,12 @@ async function abandon(
 
 async function expire(
   { units, clock }: DataOperationContext,
-  { unit, phase, endedAt = 0, modRevision }: DataOperation,
+  snapshot: ClusterSnapshot,
+  record: DataOperation,
 ): Promise<void> {
+  const { unit, phase, endedAt = 0, modRevision } = record;
+  // Only the record knows the way back to the data that a restore has replaced.
+  if (canUndoDataRestore(record) && snapshot.units.has(unit)) return;
   if (phase === 'over' && clock.now() - endedAt > keepResultMs)
     await units.dataOperations.write(unit, null, modRevision);
 }
@@ -140,7 +145,7 @@ async function destroyUnusedHelpers(
 ): Promise<void> {
   const used = [...snapshot.dataOperations.values()]
     .filter(({ result }) => result === undefined)
-    .map(leaderHelperName);
+    .flatMap(leaderHelperNames);
   const unused = [...snapshot.units.values()]
     .filter(
       ({ name, project }) => name.startsWith(dataOperationHelperPrefix) && project === undefined,

@@ -8,8 +8,9 @@ export function stoppedForDataRefusal(
   names: readonly string[],
   kinds: readonly DataOperation['kind'][],
 ): string | null {
-  for (const { kind, phase, result, units } of dataOperations.values()) {
-    const hasStopped = result === undefined && (phase === 'stopped' || phase === 'switching');
+  for (const { kind, phase, result, units, wayBack } of dataOperations.values()) {
+    const hasStopped =
+      result === undefined && (phase === 'stopped' || phase === 'switching' || wayBack === 'begun');
     const name = units.find((unit) => names.includes(unit));
     if (hasStopped && kinds.includes(kind) && name !== undefined)
       return `a ${kind} of data has stopped ${name}: wait until "musterctl data status" shows its end`;

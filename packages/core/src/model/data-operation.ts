@@ -5,7 +5,8 @@ import type { Origin, Revision } from './unit.ts';
  * - `copying`: the data are copied or downloaded, and nothing has been stopped.
  * - `stopped`: the data are copied or downloaded, and the units may be stopped.
  * - `switching`: the pin or the directories may change, so it is too late to cancel.
- * - `starting`: the data are complete. The units may write to them, so they are never replaced again.
+ * - `starting`: the data are complete. The units may write to them, so they are never downloaded
+ *   or copied again. The phase lasts until the units are up.
  * - `reverting`: the operation has failed or was canceled, and the units return to their old data.
  * - `over`: nothing is left to do.
  */
@@ -30,6 +31,18 @@ export interface SnapshotSource {
   readonly unit: string;
   /** The secret of this project opens the repository. */
   readonly project: string;
+}
+
+/** Where the units had their data before an operation. */
+export interface OriginalData {
+  readonly machine: string;
+  /**
+   * The lines of the step `identify`, by which the directories are found again under any name. A
+   * restore stores them before it renames a directory on that machine.
+   */
+  readonly identities?: readonly string[] | undefined;
+  /** The start markers that the machine had at the same time. */
+  readonly markers?: readonly string[] | undefined;
 }
 
 /** The state that a move or restore needs in order to continue after an interruption. */
@@ -59,6 +72,18 @@ export interface DataOperationState {
   readonly oldData: readonly string[];
   /** A restore without a dump has put its directories in place, and need not download them again. */
   readonly isInstalled?: true | undefined;
+  /** Absent if there are no old data to go back to, or if a musterd is too old for that. */
+  readonly original?: OriginalData | undefined;
+  /** The lines of the step `fingerprint` for the new data, from before any unit could write to them. */
+  readonly fingerprints?: readonly string[] | undefined;
+  /** The progress of the return to `original`. Once it is `done`, the units may write to those data. */
+  readonly wayBack?: 'begun' | 'done' | undefined;
+  /** The operation is `musterctl data undo`, and only returns to the `original` of a restore. */
+  readonly isUndo?: true | undefined;
+  /** The units have not come up, and stay launched with the data that the operation has given them. */
+  readonly hasStartFailed?: true | undefined;
+  /** The operation ends as soon as the units are launched. */
+  readonly skipsStartCheck?: true | undefined;
   /** How often the units have been stopped. */
   readonly attempts: number;
   readonly error?: string | undefined;
@@ -86,16 +111,34 @@ export interface DataOperation extends DataOperationState {
   readonly modRevision: Revision;
 }
 
-/** A restore cannot return to its old data once it has stopped the units. */
+/** A restore cannot be canceled once it has stopped the units. */
 export function canCancelDataOperation({ kind, phase }: DataOperationState): boolean {
   return phase === 'copying' || (kind === 'move' && phase === 'stopped');
 }
 
+/** Whether this is a restore that has ended, and whose old data `musterctl data undo` can return to. */
+export function canUndoDataRestore({
+  kind,
+  result,
+  phase,
+  original,
+  wayBack,
+}: DataOperation): boolean {
+  const isBack = wayBack === 'done' && phase === 'over';
+  return kind === 'restore' && result !== undefined && original !== undefined && !isBack;
+}
+
 /** Returns the command that follows an operation, or continues it after a failure. */
 export function dataOperationCommand(
-  { kind, unit, snapshot }: Pick<DataOperationState, 'kind' | 'unit' | 'snapshot'>,
+  {
+    kind,
+    unit,
+    snapshot,
+    isUndo,
+  }: Pick<DataOperationState, 'kind' | 'unit' | 'snapshot' | 'isUndo'>,
   target: string,
 ): string {
   if (kind === 'move') return `musterctl move --with-data ${unit} ${target}`;
+  if (isUndo) return `musterctl data undo ${unit}`;
   return `musterctl data restore ${snapshot === 'empty' ? '--empty ' : ''}${unit}`;
 }

@@ -1,5 +1,9 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { canCancelDataOperation, dataOperationCommand } from '../model/data-operation.ts';
+import {
+  canCancelDataOperation,
+  canUndoDataRestore,
+  dataOperationCommand,
+} from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import { knowsFeature } from '../model/feature-versions.ts';
 import type { ProblemFinder } from './finding.ts';
@@ -38,11 +42,14 @@ function explain(
       why: 'It is not continued, because it may come from a backup: the cluster was restored, or its leader has joined, since the request.',
       remedy: `Find out which machine has the complete data before you start the units. ${force}`,
     };
-  if (result !== undefined)
+  if (result !== undefined) {
+    const offersUndo = canUndoDataRestore(operation) && !operation.isUndo;
+    const undo = offersUndo ? `To return to the old data: musterctl data undo ${unit}\n` : '';
     return {
       why: 'It has failed, and its units may be stopped. musterctl data status shows the error.',
-      remedy: `To try again: ${command}\n${force}`,
+      remedy: `To try again: ${command}\n${undo}${force}`,
     };
+  }
   if (leader !== null && !knowsFeature(leader, 'dataOperations'))
     return {
       why: `It waits, because the musterd of the leader ${leader.machine} is too old.`,

@@ -14,11 +14,13 @@ type Subject = Pick<DataOperationState, 'kind' | 'unit'>;
 
 /**
  * Returns the file of a helper: a loaded service that is never started. The steps run as root with
- * its settings, like commands of `musterctl run`. For a restore, it gets the repository's secret.
+ * its settings, like commands of `musterctl run`. A restore has one for each machine, and only
+ * that of its target gets the repository's secret.
  */
 export function helperFile(
   { kind, to, source }: Pick<DataOperationState, 'kind' | 'to' | 'source'>,
   project: string | undefined,
+  machine = to,
 ): string {
   const lines = [
     '[Unit]',
@@ -29,8 +31,9 @@ export function helperFile(
   if (kind === 'move') lines.push('[X-Fleet]', 'Global=true');
   else {
     const secret = backupSecretOf(source?.project ?? project ?? '');
-    lines.push('Type=oneshot', `EnvironmentFile=-/run/credstore/${secret}`);
-    lines.push('[X-Fleet]', `MachineID=${to}`);
+    lines.push('Type=oneshot');
+    if (machine === to) lines.push(`EnvironmentFile=-/run/credstore/${secret}`);
+    lines.push('[X-Fleet]', `MachineID=${machine}`);
   }
   return `${lines.join('\n')}\n`;
 }

@@ -21,6 +21,9 @@ export class StepKilledError extends ContactLostError {}
 /** A machine has not given its lock, usually because another operation or a former leader has it. */
 export class LockRefusedError extends CommandFailedError {}
 
+/** The units have their new data, but one of them has not come up. */
+export class StartFailedError extends CommandFailedError {}
+
 export interface CopyOptions {
   /** Whether the units still write to the directory, so that the copy may be incomplete. */
   readonly isLive: boolean;
@@ -91,6 +94,11 @@ export interface DataOperationHost {
   /** Returns the unit in which the steps run, once the machine has loaded it. */
   helperOn(machine: string): Promise<ExecTargetBody>;
   steps(place: ExecTargetBody, script: DataScript, id: string): DataSteps;
+  /**
+   * Waits until the launched units have stayed up, and else returns one that has failed. musterctl
+   * lacks this, because it waits for the units after the operation.
+   */
+  awaitStart?(units: readonly string[]): Promise<{ unit: string; why: string } | null>;
   hostnameOf(machine: string): string;
   say(line: string): Promise<void>;
   /** Reports how much the current copy or download has transferred. */

@@ -1,9 +1,10 @@
 import {
   CommandFailedError,
+  dataOperationCommand,
   errorCodeOf,
   escapeControls,
   formatBytes,
-  isTriggerUnit,
+  messageOf,
   optionValues,
   publicStatePath,
 } from '@muster/core';
@@ -11,7 +12,7 @@ import type { DataMovePlanBody } from '@muster/protocol';
 import type { DataMoveStep } from '../scripts/move-script.ts';
 import { MachineAbsentError } from './host.ts';
 import type { CopyOptions } from './host.ts';
-import { DataProcedure } from './procedure.ts';
+import { DataProcedure, linesOf } from './procedure.ts';
 import type { LockedMachine } from './procedure.ts';
 import { allOrThrow } from './step-runner.ts';
 
@@ -47,15 +48,18 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     const { launched } = this.state;
     if (launched.length > 0)
       await host.say(`Starting ${launched.join(', ')} on ${host.hostnameOf(to)}`);
-    await this.writeState(launched, 'launched');
+    await this.launchServices();
     await this.cleanUp('clean');
+    await this.finishStart(to);
   }
 
   /** Starts the units on their old machine, which needs no lock, and then removes the copy. */
   protected async revert(): Promise<boolean> {
     const { host } = this;
-    const { phase, launched } = this.state;
-    if (phase === 'switching' || phase === 'starting') return false;
+    const { phase, launched, wayBack } = this.state;
+    if (phase === 'starting' || wayBack !== undefined) return this.#revertStart();
+    if (phase === 'switching') return false;
+
     // If the old machine was forgotten, the units would start without their data.
     if ((await this.#pinnedMachine()) !== this.#from) {
       await host.say(`warning: ${movedElsewhereText}`);
@@ -69,6 +73,71 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     return true;
   }
 
+  /** After a failed start, both machines have complete data, so the units are launched on one. */
+  async #revertStart(): Promise<boolean> {
+    const { host } = this;
+    const { unit, to, paths, launched } = this.state;
+    const [source, target] = [host.hostnameOf(this.#from), host.hostnameOf(to)];
+
+    try {
+      if (this.state.wayBack !== 'done') await this.retrying(() => this.#moveBack());
+    } catch (obstacle) {
+      if ((await this.#pinnedMachine()) !== to) throw obstacle;
+      const hasBegun = this.state.wayBack !== undefined;
+      await host.save({ phase: 'starting', wayBack: undefined });
+      await this.keepLaunched();
+      await this.addToError(`${unit} stays on ${target}, because ${messageOf(obstacle)}.`);
+      await this.addToError(
+        `To take it back with its data: ${dataOperationCommand(this.state, source)}`,
+      );
+      if (hasBegun) await this.orWarn('the old data may keep their names', () => this.#retire());
+      return true;
+    }
+
+    if (launched.length > 0) await host.say(`Starting ${launched.join(', ')} on ${source} again`);
+    await this.writeState(launched, 'launched');
+    await this.addToError(`${unit} is back on ${source}, and no write was lost.`);
+    await this.orWarn(`the unused copy keeps its name on ${target}`, async () => {
+      await (await this.machine(to)).run('retire', paths);
+      for (const path of paths)
+        await host.say(
+          `The unused copy stays in ${target}:${path}.moved-${this.state.id} until you remove it.`,
+        );
+    });
+    return true;
+  }
+
+  /** Mirrors the move: the old data get their names back before the pin changes. */
+  async #moveBack(): Promise<void> {
+    const { host } = this;
+    const { unit, to, paths, original } = this.state;
+    if (original === undefined) throw new CommandFailedError('a musterd is too old to go back');
+
+    await host.cluster.awaitMove(unit, 0);
+    if (await this.#hasArrived()) {
+      // The first check spares units that have written a needless stop.
+      await this.assertUnwritten();
+      const source = await this.machine(this.#from);
+      await source.run('assert-kept', paths);
+
+      await host.say(`Stopping ${this.state.units.join(', ')} to go back to ${source.hostname}`);
+      const unchangedSince = await this.stopUnits(to);
+      await this.assertUnwritten();
+
+      await host.save({ phase: 'reverting', wayBack: 'begun' });
+      await source.run('put-back', paths);
+      const { revision } = await host.cluster.moveUnit(unit, this.#from, {
+        leaveData: true,
+        unchangedSince,
+      });
+      const failure = await host.cluster.awaitMove(unit, revision);
+      if (await this.#hasArrived())
+        throw new CommandFailedError(failure ?? 'it has not moved back');
+    } else if (this.state.wayBack === undefined) throw new CommandFailedError(movedElsewhereText);
+
+    await host.save({ wayBack: 'done', oldData: [] });
+  }
+
   async #copyAndMove(): Promise<void> {
     const { host } = this;
     const { unit, to } = this.state;
@@ -76,11 +145,12 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     if (this.state.phase === 'stopped') await this.#awaitEarlierStop();
     const { directories } = await this.#copyWhileRunning(machines);
     await this.countAttempt();
-    const unchangedSince = await this.#stopUnits(directories);
+    const unchangedSince = await this.#planAndStop(directories);
     await this.#copyAndVerify(machines, directories);
-    const markers = (await machines.source.run('list-markers', this.state.units)).match(/.+/g);
-    if (markers !== null) await machines.target.run('copy-markers', markers);
-    await this.beginSwitch();
+    const markers = linesOf(await machines.source.run('list-markers', this.state.units));
+    if (markers.length > 0) await machines.target.run('copy-markers', markers);
+    await this.beginSwitch({ fingerprints: await this.takeFingerprints(directories) });
+
     await host.say(`Moving ${this.state.units.join(', ')} to ${machines.target.hostname}`);
     const { revision } = await host.cluster
       .moveUnit(unit, to, { leaveData: true, unchangedSince })
@@ -149,7 +219,7 @@ export class DataMove extends DataProcedure<DataMoveStep> {
   }
 
   /** Stops the units and their runs. @returns the etcd revision of the stop */
-  async #stopUnits(directories: readonly string[]): Promise<number> {
+  async #planAndStop(directories: readonly string[]): Promise<number> {
     const { units, ...plan } = await this.#plan();
     if (plan.directories.join() !== directories.join())
       throw new CommandFailedError(changedDirectoriesText);
@@ -157,11 +227,7 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     const launched = [...new Set([...before, ...plan.launched])];
     await this.host.save({ phase: 'stopped', units, launched });
     await this.host.say(`Stopping ${units.join(', ')}`);
-    // Sockets and timers stop first, or they could start their services again.
-    await this.reachState(units.filter(isTriggerUnit), 'loaded');
-    const revision = await this.reachState(units, 'loaded');
-    await this.stopRuns(units, this.#from);
-    return revision;
+    return this.stopUnits(this.#from);
   }
 
   async #copyAndVerify(machines: Machines, directories: readonly string[]): Promise<void> {

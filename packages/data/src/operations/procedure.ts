@@ -1,17 +1,22 @@
-import { CommandFailedError, escapeControls, messageOf } from '@muster/core';
+import { CommandFailedError, escapeControls, isTriggerUnit, messageOf } from '@muster/core';
 import type { DataOperationState, DesiredState } from '@muster/core';
-import { ContactLostError } from './host.ts';
+import { ContactLostError, StartFailedError } from './host.ts';
 import type { DataOperationHost, DataSteps } from './host.ts';
 import { timeStamp } from './state.ts';
 
 /** Each attempt of a restore may set another full copy of the data aside. */
 const maxAttempts = 5;
 
+/** The steps of start-check.sh, which both scripts have. */
+type SharedStep = 'fingerprint' | 'log';
+
+export const linesOf = (output: string): string[] => output.match(/.+/g) ?? [];
+
 export interface LockedMachine<Step extends string> {
   readonly hostname: string;
   readonly steps: DataSteps;
   run(
-    step: Step,
+    step: Step | SharedStep,
     args: readonly string[],
     signal?: AbortSignal,
     onOutput?: (text: string) => void,
@@ -27,33 +32,38 @@ export abstract class DataProcedure<Step extends string> {
     this.host = host;
   }
 
-  /** Continues from the stored phase until the units are launched with their new data. */
+  /** Continues from the stored phase until the units run with their new data. */
   protected abstract advance(): Promise<void>;
 
   /** Undoes what can be undone after a failure. @returns whether nothing is left unfinished */
-  protected abstract revert(): Promise<boolean>;
+  protected abstract revert(failure: unknown): Promise<boolean>;
 
   protected get state(): DataOperationState {
     return this.host.state();
   }
 
   /**
-   * Carries out the operation, and does not wait for the launched units. The caller has to `unlock`.
+   * Carries out the operation. The caller has to `unlock`.
    * @param prepare - runs before each try
-   * @throws the cause of a failure. The phase is `over` if the operation has been undone.
+   * @throws the cause of a failure. The phase is `over` unless a user has to finish the operation.
    */
   async run(prepare?: () => Promise<void>): Promise<void> {
     try {
-      if (this.state.phase === 'reverting') throw new CommandFailedError(this.state.error);
-      await this.#retrying(async () => {
+      const { phase, error, isUndo } = this.state;
+      if (phase === 'reverting' && !isUndo) throw new CommandFailedError(error);
+      if (error !== undefined) await this.host.save({ error: undefined });
+
+      await this.retrying(async () => {
         this.host.canceled.throwIfAborted();
         await prepare?.();
         await this.advance();
       });
-    } catch (error) {
-      await this.host.save({ error: messageOf(error) });
-      if (await this.revert()) await this.host.save({ phase: 'over' });
-      throw error;
+    } catch (failure) {
+      await this.host.save({ error: messageOf(failure) });
+      if (await this.revert(failure)) await this.host.save({ phase: 'over' });
+
+      const { error = messageOf(failure) } = this.state;
+      throw error === messageOf(failure) ? failure : new CommandFailedError(error);
     }
     await this.host.save({ phase: 'over', error: undefined });
   }
@@ -107,13 +117,89 @@ export abstract class DataProcedure<Step extends string> {
   protected async cleanUp(step: Step): Promise<void> {
     const { to, paths } = this.state;
     if (paths.length === 0) return;
+    const copy = `an unused copy of ${paths.join(', ')} may stay on ${this.host.hostnameOf(to)}`;
+    await this.orWarn(
+      step === 'discard' ? copy : 'the work directories are not removed',
+      async () => (await this.machine(to)).run(step, paths),
+    );
+  }
+
+  protected async orWarn(warning: string, work: () => Promise<unknown>): Promise<void> {
     try {
-      await this.#retrying(async () => (await this.machine(to)).run(step, paths));
+      await this.retrying(work);
     } catch (error) {
-      const copy = `an unused copy of ${paths.join(', ')} may stay on ${this.host.hostnameOf(to)}`;
-      const what = step === 'discard' ? copy : 'the work directories are not removed';
-      await this.host.say(`warning: ${what}: ${messageOf(error)}`);
+      await this.host.say(`warning: ${warning}: ${messageOf(error)}`);
     }
+  }
+
+  /** Adds a line to the stored error, which tells the user what has become of the units. */
+  protected async addToError(line: string): Promise<void> {
+    const { error = '' } = this.state;
+    if (!error.includes(line)) await this.host.save({ error: `${error}\n${line}` });
+  }
+
+  /** Launches the units except the timers, whose missed runs would begin before the others are up. */
+  protected async launchServices(): Promise<void> {
+    await this.writeState(this.#launchedServices(), 'launched');
+  }
+
+  /**
+   * Waits for the units of `launchServices`, and then launches the timers.
+   * @throws {StartFailedError} with the unit's last log lines
+   */
+  protected async finishStart(machine: string): Promise<void> {
+    const { host } = this;
+    const services = this.#launchedServices();
+    const launchedAt = host.clock.now();
+
+    // The start may take long, or need a unit whose data another operation brings to this machine.
+    this.unlock();
+    const failed = this.state.skipsStartCheck ? null : await host.awaitStart?.(services);
+    if (failed) {
+      const headline = `${failed.unit} has not come up on ${host.hostnameOf(machine)}: ${failed.why}`;
+      const log = await this.#readLog(failed.unit, machine, launchedAt).catch(() => []);
+      throw new StartFailedError([headline, ...log.map((line) => `  ${line}`)].join('\n'));
+    }
+
+    const timers = this.state.launched.filter((unit) => !services.includes(unit));
+    await this.writeState(timers, 'launched');
+  }
+
+  /** Leaves the units launched after a failed start, so that a repair needs no further command. */
+  protected async keepLaunched(): Promise<void> {
+    await this.writeState(this.state.launched, 'launched');
+    await this.host.save({ hasStartFailed: true });
+  }
+
+  /** Returns the value for `fingerprints`. */
+  protected async takeFingerprints(directories: readonly string[]): Promise<string[] | undefined> {
+    if (this.state.original === undefined) return undefined;
+    return linesOf(await (await this.machine(this.state.to)).run('fingerprint', directories));
+  }
+
+  /**
+   * Throws unless the new data are as they were before the units were launched. This is the only
+   * proof that going back loses nothing, because a program may confirm a write before it fails, and
+   * before systemd or a health check takes it for started.
+   */
+  protected async assertUnwritten(): Promise<void> {
+    const { fingerprints: before = [] } = this.state;
+    const directories = before.map((line) => line.slice(line.indexOf(' ') + 1));
+    if (before.length === 0) throw new CommandFailedError('the new data may have been written to');
+
+    const now = await this.takeFingerprints(directories);
+    if (now?.join() !== before.join())
+      throw new CommandFailedError('the new data have been written to');
+  }
+
+  /** Stops the units and their runs on a machine. @returns the etcd revision of the stop */
+  protected async stopUnits(machine: string): Promise<number> {
+    const { units } = this.state;
+    // Sockets and timers stop first, or they could start their services again.
+    await this.reachState(units.filter(isTriggerUnit), 'loaded');
+    const revision = await this.reachState(units, 'loaded');
+    await this.stopRuns(units, machine);
+    return revision;
   }
 
   /** Sets the desired state of the units that still exist. @returns the etcd revision of the write */
@@ -148,7 +234,7 @@ export abstract class DataProcedure<Step extends string> {
       throw new ContactLostError(escapeControls(`cannot stop the runs: ${failed.reason}`));
   }
 
-  async #retrying(work: () => Promise<unknown>): Promise<void> {
+  protected async retrying(work: () => Promise<unknown>): Promise<void> {
     for (;;) {
       try {
         await work();
@@ -158,5 +244,17 @@ export abstract class DataProcedure<Step extends string> {
         this.unlock();
       }
     }
+  }
+
+  #launchedServices(): string[] {
+    return this.state.launched.filter((unit) => !unit.endsWith('.timer'));
+  }
+
+  /** Takes no lock, because it changes nothing. */
+  async #readLog(unit: string, machine: string, since: number): Promise<string[]> {
+    const { host, state } = this;
+    const steps = host.steps(await host.helperOn(machine), state.kind, state.id);
+    const seconds = Math.ceil((host.clock.now() - since) / 1000) + 1;
+    return linesOf(await steps.run('log', [unit, `${seconds}`]));
   }
 }

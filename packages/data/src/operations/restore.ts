@@ -1,7 +1,9 @@
-import { CommandFailedError, escapeControls } from '@muster/core';
+import { CommandFailedError, escapeControls, messageOf } from '@muster/core';
+import type { OriginalData } from '@muster/core';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import type { DataRestoreStep } from '../scripts/restore-script.ts';
-import { DataProcedure } from './procedure.ts';
+import { StartFailedError } from './host.ts';
+import { DataProcedure, linesOf } from './procedure.ts';
 import type { LockedMachine } from './procedure.ts';
 import { chooseSnapshot, matchSnapshot, parseSnapshots } from './snapshots.ts';
 import type { DataSnapshot, RestoredDirectory } from './snapshots.ts';
@@ -10,34 +12,177 @@ type Target = LockedMachine<DataRestoreStep>;
 
 const maxDamagedFiles = 30;
 
+const hasData = (identities: readonly string[]): boolean =>
+  identities.some((line) => !line.startsWith('none '));
+
 /**
  * Restores the data of a unit and of those that share its machine. Nothing stops before the data
  * are downloaded. From then until they are complete, the machine refuses to start the units.
+ *
+ * A failure after the stop leads back to the old data, as `musterctl data undo` does. That only
+ * renames directories, and so needs no room and deletes nothing.
  */
 export class DataRestore extends DataProcedure<DataRestoreStep> {
   protected async advance(): Promise<void> {
     const { host } = this;
+    if (this.state.isUndo) return this.#undo();
+
     const target = await this.machine(this.state.to);
     if (this.state.phase !== 'starting') {
-      if (this.state.isInstalled) await this.#loadUnits(target, await this.#plan());
+      if (this.state.isInstalled) await this.#loadNewData(target, await this.#plan());
       else await this.#replace(target);
       // Once the next phase is stored, the units start with whatever a power cut has left of the data.
       await target.run('sync', []);
+      const fingerprints = await this.takeFingerprints((await this.#plan()).directories);
       await this.#undoEarlyStarts();
-      await host.save({ phase: 'starting' });
+      await host.save({ phase: 'starting', fingerprints });
     }
+
     await target.run('release', this.#services());
     const { unit, launched } = this.state;
     if (!launched.includes(unit)) await host.say(`${unit} was not launched, and stays so.`);
     if (launched.length > 0) await host.say(`Starting ${launched.join(', ')}`);
-    await this.writeState(launched, 'launched');
+    await this.launchServices();
+    await this.finishStart(this.state.to);
   }
 
-  /** Removes the download. Units that have been stopped stay so, because their data may be partial. */
-  protected async revert(): Promise<boolean> {
-    if (this.state.phase === 'copying') await this.host.save({ phase: 'reverting' });
-    await this.cleanUp('discard');
-    return this.state.phase === 'reverting';
+  /**
+   * | the restore has failed      | without a way back                            |
+   * | --------------------------- | --------------------------------------------- |
+   * | before it stopped the units | they run on                                   |
+   * | while it replaced the data  | they stay stopped, as the data may be partial |
+   * | at the start of the units   | they stay launched with the new data          |
+   */
+  protected async revert(failure: unknown): Promise<boolean> {
+    const { host } = this;
+    const { phase, isUndo, wayBack } = this.state;
+    const hasFailedToStart = failure instanceof StartFailedError;
+    if (isUndo) {
+      if (hasFailedToStart) await this.keepLaunched();
+      return phase === 'copying' || hasFailedToStart;
+    }
+
+    if (phase === 'copying' || (phase === 'reverting' && wayBack === undefined)) {
+      await host.save({ phase: 'reverting', original: undefined });
+      await this.cleanUp('discard');
+      return true;
+    }
+
+    const { original } = this.state;
+    if (original !== undefined && (wayBack !== undefined || (await this.#beginWayBack(original))))
+      return this.#finishWayBack(original);
+
+    if (hasFailedToStart) await this.retrying(() => this.#launchAgain());
+    else await this.cleanUp('discard');
+    return hasFailedToStart;
+  }
+
+  /** Unlike after a failure, the user has agreed to give up what the units have written since. */
+  async #undo(): Promise<void> {
+    const { original, wayBack } = this.state;
+    if (original === undefined) throw new CommandFailedError('there are no old data');
+
+    if (wayBack === undefined) {
+      const plan = await this.#planWayBack(original);
+      await this.beginSwitch(this.#desiredStates(plan));
+      await this.host.save({ phase: 'reverting', wayBack: 'begun' });
+    }
+    await this.#goBack(original);
+    await this.#leaveTarget(original);
+    await this.finishStart(original.machine);
+  }
+
+  /** Decides whether a failed restore goes back by itself. If not, the error says why. */
+  async #beginWayBack(original: OriginalData): Promise<boolean> {
+    const { unit, to, phase } = this.state;
+    try {
+      await this.retrying(async () => {
+        await this.#planWayBack(original);
+        if (phase !== 'starting') return;
+
+        // The first check spares units that have written a needless stop.
+        await this.assertUnwritten();
+        await this.stopUnits(to);
+        await (await this.machine(to)).run('guard', this.#services());
+        await this.assertUnwritten();
+      });
+    } catch (obstacle) {
+      await this.addToError(`The old data are not put back, because ${messageOf(obstacle)}.`);
+      await this.addToError(`To return to them: musterctl data undo ${unit}`);
+      return false;
+    }
+    await this.host.save({ phase: 'reverting', wayBack: 'begun' });
+    return true;
+  }
+
+  async #finishWayBack(original: OriginalData): Promise<boolean> {
+    const { unit } = this.state;
+    try {
+      await this.retrying(() => this.#goBack(original));
+    } catch (error) {
+      await this.addToError(`Putting the old data back has failed too: ${messageOf(error)}`);
+      await this.addToError(`To try that again: musterctl data undo ${unit}`);
+      return false;
+    }
+
+    await this.writeState(this.state.launched, 'launched');
+    await this.addToError(
+      `${unit} has its old data again, on ${this.host.hostnameOf(original.machine)}.`,
+    );
+    await this.#leaveTarget(original);
+    return true;
+  }
+
+  /** @throws unless the machine responds, still has the old data, and can take the units */
+  async #planWayBack({ machine, identities }: OriginalData): Promise<DataRestorePlanBody> {
+    const home = await this.machine(machine);
+    const plan = await this.#plan(machine);
+    if (identities !== undefined) await home.run('assert-kept', identities);
+    else if (!hasData(await this.#identify(home, plan)))
+      throw new CommandFailedError(`${home.hostname} has no data of ${this.state.unit}`);
+    return plan;
+  }
+
+  /** Gives the units their old data and machine, and launches their services. */
+  async #goBack({ machine, identities, markers = [] }: OriginalData): Promise<void> {
+    const { host } = this;
+    const home = await this.machine(machine);
+
+    if (this.state.wayBack !== 'done') {
+      const plan = await this.#plan(machine);
+      await host.say(`Returning to the old data on ${home.hostname}`);
+      await this.#unloadUnits(home, plan);
+      if (identities !== undefined) {
+        await this.#sayWhereKept('replaced', home, await home.run('put-back', identities));
+        await home.run('copy-markers', [this.state.unit, ...markers]);
+      }
+      await this.#loadUnits(plan);
+      await this.#undoEarlyStarts();
+      await host.save({ wayBack: 'done' });
+    }
+
+    await home.run('release', this.#services());
+    const { launched } = this.state;
+    if (launched.length > 0) await host.say(`Starting ${launched.join(', ')}`);
+    await this.launchServices();
+  }
+
+  /** Clears the directories of the restored data, so that a move or restore can use them later. */
+  async #leaveTarget({ machine }: OriginalData): Promise<void> {
+    const { to, paths } = this.state;
+    await this.orWarn(`restored data may stay on ${this.host.hostnameOf(to)}`, async () => {
+      const target = await this.machine(to);
+      await target.run('discard', paths);
+      if (to === machine) return;
+      await this.#sayWhereKept('replaced', target, await target.run('set-aside', paths));
+      await target.run('release', this.#services());
+    });
+  }
+
+  /** A way back that was given up may have stopped the units. */
+  async #launchAgain(): Promise<void> {
+    await (await this.machine(this.state.to)).run('release', this.#services());
+    await this.keepLaunched();
   }
 
   async #replace(target: Target): Promise<void> {
@@ -54,14 +199,21 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     const plan = await this.#plan();
     if (plan.directories.join() !== first.directories.join())
       throw new CommandFailedError('the directories have changed meanwhile: try again');
+
     await this.countAttempt();
-    await this.#stopUnits(target, plan);
-    for (const old of (await target.run('set-aside', paths)).match(/.+/g) ?? [])
-      await host.say(`The old data stay in ${target.hostname}:${old} until you remove them.`);
+    await this.beginSwitch(this.#desiredStates(plan));
+    const { from } = plan;
+    if (from !== null && from.id !== plan.machine)
+      await host.say(`The newer data stay on ${from.hostname}, in ${plan.directories.join(', ')}.`);
+    await this.#unloadUnits(target, plan);
+
+    await this.#identifyOriginal(target, plan);
+    await this.#sayWhereKept('old', target, await target.run('set-aside', paths));
     if (snapshot !== null) await target.run('install', paths);
     // A dump may be half loaded after an interruption, so it needs a new download.
     if (snapshot !== null && snapshot.method !== 'dump') await host.save({ isInstalled: true });
-    await this.#loadUnits(target, plan);
+
+    await this.#loadNewData(target, plan);
     if (snapshot?.method === 'dump') await this.#loadDump(plan);
   }
 
@@ -94,29 +246,57 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     }
   }
 
-  /** Unloads the units, because only then can their pins change without the old machine. */
-  async #stopUnits(target: Target, plan: DataRestorePlanBody): Promise<void> {
-    const { units, from, directories } = plan;
+  /** Returns the units, and the states that they get back afterwards. */
+  #desiredStates(plan: DataRestorePlanBody) {
+    const { units } = plan;
     const having = (state: 'launched' | 'loaded'): string[] =>
       units.filter((unit) => [...plan[state], ...this.state[state]].includes(unit));
     const launched = having('launched');
-    const loaded = having('loaded').filter((unit) => !launched.includes(unit));
-    await this.beginSwitch({ units, launched, loaded });
+    return { units, launched, loaded: having('loaded').filter((unit) => !launched.includes(unit)) };
+  }
+
+  /** Unloads the units, because only then can their pins change without the old machine. */
+  async #unloadUnits(target: Target, { units, from, machine }: DataRestorePlanBody): Promise<void> {
     if (from === null) await this.writeState(units, 'inactive');
     else {
-      if (from.id !== plan.machine)
-        await this.host.say(
-          `The newer data stay on ${from.hostname}, in ${directories.join(', ')}.`,
-        );
       await this.host.say(`Stopping ${units.join(', ')}`);
       await this.reachState(units, 'inactive');
     }
     await target.run('guard', this.#services());
-    await this.stopRuns(this.#services(), plan.machine);
+    await this.stopRuns(this.#services(), machine);
   }
 
-  async #loadUnits(target: Target, { sticky, machine }: DataRestorePlanBody): Promise<void> {
+  /** It does so only once, because a later attempt finds the half-restored data in their place. */
+  async #identifyOriginal(target: Target, plan: DataRestorePlanBody): Promise<void> {
+    const { unit, to, original } = this.state;
+    if (original?.machine !== to || original.identities !== undefined) return;
+
+    const identities = await this.#identify(target, plan);
+    const markers = linesOf(await target.run('list-markers', [unit]));
+    await this.host.save({
+      original: hasData(identities) ? { machine: to, identities, markers } : undefined,
+    });
+  }
+
+  async #identify(machine: Target, { directories }: DataRestorePlanBody): Promise<string[]> {
+    return linesOf(await machine.run('identify', [this.state.unit, ...directories]));
+  }
+
+  async #sayWhereKept(
+    which: 'old' | 'replaced',
+    { hostname }: Target,
+    paths: string,
+  ): Promise<void> {
+    for (const path of linesOf(paths))
+      await this.host.say(`The ${which} data stay in ${hostname}:${path} until you remove them.`);
+  }
+
+  async #loadNewData(target: Target, plan: DataRestorePlanBody): Promise<void> {
     await target.run('mark-started', [this.state.unit]);
+    await this.#loadUnits(plan);
+  }
+
+  async #loadUnits({ sticky, machine }: DataRestorePlanBody): Promise<void> {
     for (const name of sticky) {
       const { result } = await this.host.cluster.moveUnit(name, machine, { leaveData: true });
       if (result === 'begun')
@@ -148,8 +328,8 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     await this.reachState(early, 'loaded');
   }
 
-  #plan(): Promise<DataRestorePlanBody> {
-    return this.host.cluster.dataRestorePlan(this.state.unit, this.state.to);
+  #plan(machine = this.state.to): Promise<DataRestorePlanBody> {
+    return this.host.cluster.dataRestorePlan(this.state.unit, machine);
   }
 
   #services(): string[] {

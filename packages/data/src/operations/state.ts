@@ -1,4 +1,4 @@
-import type { DataOperationState } from '@muster/core';
+import type { DataOperationState, OriginalData } from '@muster/core';
 
 /** Formats ms since the epoch for the name of a directory: `20270101T120000Z`. */
 export function timeStamp(now: number): string {
@@ -26,5 +26,21 @@ export function inheritedState(
   }
   const isInstalled =
     phase === 'starting' && earlier.to === wanted.to && earlier.snapshot === wanted.snapshot;
-  return { phase: isInstalled ? 'starting' : 'stopped', launched, loaded };
+  return {
+    phase: isInstalled ? 'starting' : 'stopped',
+    launched,
+    loaded,
+    original: inheritedOriginal(earlier),
+  };
+}
+
+/** The repeated restore must never take the half-restored data that it finds for the old ones. */
+function inheritedOriginal({
+  phase,
+  original,
+  wayBack,
+}: DataOperationState): OriginalData | undefined {
+  // The units may have written to the restored data, so the old ones are no longer the newest.
+  if (phase === 'starting') return undefined;
+  return original && wayBack === 'done' ? { machine: original.machine } : original;
 }

@@ -229,6 +229,17 @@ set_aside() {
   fi
 }
 
+# Reverses set_aside. Nothing may be at the old path.
+put_back() {
+  local from=$1 to=$2
+  if [[ -d $from ]]; then
+    mv -T "$from" "$to"
+  else
+    mv -T "$from" "$(image_file "$to")"
+  fi
+  sync -f "$(dirname "$to")"
+}
+
 # Renames a directory. If it is on an image, that is mounted under the new name.
 relocate() {
   local from=$1 to=$2

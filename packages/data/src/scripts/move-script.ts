@@ -2,9 +2,10 @@ import directories from './directories.sh';
 import locks from './locks.sh';
 import markers from './markers.sh';
 import move from './move.sh';
+import startCheck from './start-check.sh';
 
 /** The bash script that runs on both machines of a move. move.sh describes its arguments. */
-export const dataMoveScript = [directories, locks, markers, move].join('\n');
+export const dataMoveScript = [directories, locks, markers, startCheck, move].join('\n');
 
 export const dataMoveSteps = [
   'lock',
@@ -14,6 +15,8 @@ export const dataMoveSteps = [
   'digest',
   'assert-unchanged',
   'retire',
+  'assert-kept',
+  'put-back',
   'stage-image',
   'stage',
   'assert-vacant',
@@ -28,6 +31,8 @@ export const dataMoveSteps = [
   'assert-installed',
   'discard',
   'clean',
+  'fingerprint',
+  'log',
 ] as const;
 
 export type DataMoveStep = (typeof dataMoveSteps)[number];

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# The steps of `musterctl move --with-data`, which run as root. Needs directories.sh, locks.sh
-# and markers.sh.
+# The steps of `musterctl move --with-data`, which run as root. Needs directories.sh, locks.sh,
+# markers.sh and start-check.sh.
 # Arguments: the move's id, the step, and directories unless the step's function says otherwise.
 #
 # On the target, each directory has a work directory beside it, so that a rename installs the copy.
@@ -111,6 +111,28 @@ step_retire() {
       rm "$public"
     fi
   done
+}
+
+# The directories have their old names if the source was unreachable when it should retire them.
+step_assert_kept() {
+  local directory
+  for directory in "$@"; do
+    [[ -e $directory.moved-$MOVE_ID ]] || has_image "$directory" || ! is_empty "$directory" ||
+      fail "$directory.moved-$MOVE_ID is gone"
+  done
+}
+
+step_put_back() {
+  local directory retired
+  for directory in "$@"; do
+    retired=$directory.moved-$MOVE_ID
+    [[ -e $retired ]] || continue
+    ! has_image "$directory" || fail "$directory has another image by now"
+    vacate "$directory"
+    put_back "$retired" "$directory"
+  done
+  # The renames would count as writes, if the directories have to be retired again.
+  rm -f "$REMEMBERED_FILE"
 }
 
 # Steps on the target
@@ -250,6 +272,8 @@ case $STEP in
   digest) step_digest "$@" ;;
   assert-unchanged) step_assert_unchanged "$@" ;;
   retire) step_retire "$@" ;;
+  assert-kept) step_assert_kept "$@" ;;
+  put-back) step_put_back "$@" ;;
   stage-image) step_stage_image "$@" ;;
   stage) step_stage "$@" ;;
   assert-vacant) step_assert_vacant "$@" ;;
@@ -264,5 +288,7 @@ case $STEP in
   assert-installed) step_assert_installed "$@" ;;
   discard) step_discard "$@" ;;
   clean) step_clean "$@" ;;
+  fingerprint) print_fingerprints "$@" ;;
+  log) print_last_log_lines "$@" ;;
   *) fail "unknown step: $STEP" ;;
 esac

@@ -5,9 +5,10 @@ import markers from './markers.sh';
 import restic from './restic.sh';
 import restore from './restore.sh';
 import sftp from './sftp.sh';
+import startCheck from './start-check.sh';
 import watchdog from './watchdog.sh';
 
-const parts = [directories, locks, markers, sftp, restic, watchdog, record, restore];
+const parts = [directories, locks, markers, sftp, restic, watchdog, record, startCheck, restore];
 
 /** The bash script that runs on the machine of a restore. restore.sh describes its arguments. */
 export const dataRestoreScript = parts.join('\n');
@@ -25,6 +26,13 @@ export const dataRestoreSteps = [
   'sync',
   'release',
   'discard',
+  'identify',
+  'assert-kept',
+  'put-back',
+  'list-markers',
+  'copy-markers',
+  'fingerprint',
+  'log',
 ] as const;
 
 export type DataRestoreStep = (typeof dataRestoreSteps)[number];

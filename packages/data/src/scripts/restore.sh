@@ -29,14 +29,57 @@ remove_work_directories() {
   done
 }
 
-# Prints the path at which the replaced data of a directory are kept.
-replaced_path() {
+# Prints how the paths begin at which the replaced data of a directory are kept.
+replaced_prefix() {
   local path=$1
   if is_volume "$path"; then
     # "podman volume rm" would delete them inside the volume's directory.
     path=/var/lib/containers/storage/$(volume_name "$path")
   fi
-  echo "$path.replaced-$ATTEMPT_ID"
+  echo "$path.replaced-"
+}
+
+# Frees one path of a directory. Prints the new path of its data, if it has any.
+clear_path() {
+  local path=$1 replaced
+  if [[ -L $path ]]; then
+    rm "$path"
+  elif ! has_image "$path" && is_empty "$path"; then
+    remove_mount_point "$path"
+  else
+    replaced=$(replaced_prefix "$path")$ATTEMPT_ID
+    # An attempt that is undone sets the same path aside twice.
+    while [[ -e $replaced ]]; do
+      replaced+=-2
+    done
+    set_aside "$path" "$replaced"
+    echo "$replaced"
+  fi
+}
+
+# Prints the inode and the birth time of a directory or an image, which no rename changes.
+# Prints "none" if the path has no data.
+identity_of() {
+  local path=$1
+  if has_image "$path"; then
+    path=$(image_file "$path")
+  elif [[ -L $path ]] || { [[ ! -f $path ]] && is_empty "$path"; }; then
+    echo none
+    return
+  fi
+  stat -c %i.%W "$path"
+}
+
+# Prints where the data are now that once had this path and identity.
+find_original() {
+  local identity=$1 path=$2 candidate
+  for candidate in "$path" "$(replaced_prefix "$path")"*; do
+    if [[ $(identity_of "$candidate") == "$identity" ]]; then
+      echo "$candidate"
+      return
+    fi
+  done
+  fail "the old data of $path are gone"
 }
 
 report_size_forever() {
@@ -166,18 +209,10 @@ step_guard() {
 
 # Prints the new paths of the data that were there.
 step_set_aside() {
-  local directory path replaced
+  local directory path
   for directory in "$@"; do
     for path in "$(public_path "$directory")" "$(private_path "$directory")"; do
-      if [[ -L $path ]]; then
-        rm "$path"
-      elif ! has_image "$path" && is_empty "$path"; then
-        remove_mount_point "$path"
-      else
-        replaced=$(replaced_path "$path")
-        set_aside "$path" "$replaced"
-        echo "$replaced"
-      fi
+      clear_path "$path"
     done
     if is_volume "$directory"; then
       mkdir "$directory"
@@ -208,6 +243,49 @@ step_discard() {
   done
 }
 
+# Takes the unit before the directories. Prints "IDENTITY PATH" for both paths of each directory.
+step_identify() {
+  local unit=$1 directory path identity
+  shift
+  # A unit that waits for its data may have an empty image.
+  [[ ! -e $MARKER_DIRECTORY/$unit.waiting ]] || return 0
+  for directory in "$@"; do
+    for path in "$(public_path "$directory")" "$(private_path "$directory")"; do
+      identity=$(identity_of "$path")
+      echo "$identity $path"
+    done
+  done
+}
+
+# Takes the lines of the step "identify".
+step_assert_kept() {
+  local line
+  for line in "$@"; do
+    [[ $line == 'none '* ]] || find_original "${line%% *}" "${line#* }" >/dev/null
+  done
+}
+
+# Takes the lines of the step "identify". Prints the new paths of the data that it replaces.
+step_put_back() {
+  local line identity path original
+  step_assert_kept "$@"
+  for line in "$@"; do
+    identity=${line%% *}
+    path=${line#* }
+    if [[ $identity == none ]]; then
+      clear_path "$path"
+    else
+      original=$(find_original "$identity" "$path")
+      [[ $original != "$path" ]] || continue
+      clear_path "$path"
+      put_back "$original" "$path"
+    fi
+    if is_volume "$path"; then
+      mkdir -p "$path"
+    fi
+  done
+}
+
 case $STEP in
   lock) hold_machine_lock 45 'another restore or move with data is under way: wait for its end' ;;
   snapshots) step_snapshots "$@" ;;
@@ -221,5 +299,12 @@ case $STEP in
   sync) sync ;;
   release) exclusively step_release "$@" ;;
   discard) exclusively step_discard "$@" ;;
+  identify) exclusively step_identify "$@" ;;
+  assert-kept) exclusively step_assert_kept "$@" ;;
+  put-back) exclusively step_put_back "$@" ;;
+  list-markers) list_markers "$@" ;;
+  copy-markers) copy_markers "$@" ;;
+  fingerprint) print_fingerprints "$@" ;;
+  log) print_last_log_lines "$@" ;;
   *) fail "unknown step: $STEP" ;;
 esac

@@ -86,6 +86,22 @@ describe('move', () => {
     expect(move('locate', db, '/var/lib/none')).toMatch(/^\d+\t\d+\t0\t\/var\/lib\/private\/db\n$/);
   });
 
+  test('gives retired data their name back, but never over other data', () => {
+    write(`${db}/file`, 'old');
+    move('retire', db);
+    move('assert-kept', db);
+    write(`${db}/file`, 'other');
+    expect(() => move('put-back', db)).toThrow('not empty');
+
+    fs.rmSync(join(root, db, 'file'));
+    move('put-back', db);
+    move('put-back', db);
+    expect(read(`${db}/file`)).toBe('old');
+
+    fs.rmSync(join(root, db), { recursive: true });
+    expect(() => move('assert-kept', db)).toThrow(`${db}.moved-m1 is gone`);
+  });
+
   test('refuses data in two places, and a link to elsewhere', () => {
     write(`${db}/file`, 'one');
     write(`${privateDb}/file`, 'two');
@@ -142,6 +158,65 @@ describe('restore', () => {
     expect(read(`${db}/file`)).toBe('fake:backups/db.service abcd');
     expect(read(`${db}.replaced-r1/file`)).toBe('old');
     expect(list('/var/lib')).toEqual(['db', 'db.replaced-r1', 'private']);
+  });
+
+  const lines = (output: string): string[] => output.trimEnd().split('\n');
+
+  test('puts the old data back after several attempts, and keeps those of each attempt', () => {
+    write(`${privateDb}/file`, 'old');
+    fs.symlinkSync('private/db', join(root, db));
+    const identities = lines(restore('identify', 'db.service', db));
+    for (const attempt of ['first', 'second']) {
+      restore('set-aside', db);
+      write(`${db}/file`, attempt);
+    }
+
+    expect(restore('put-back', ...identities)).toBe(`${db}.replaced-r1-2\n`);
+    expect(restore('put-back', ...identities)).toBe('');
+    expect(read(`${privateDb}/file`)).toBe('old');
+    expect(list('/var/lib')).toEqual(['db.replaced-r1', 'db.replaced-r1-2', 'private']);
+    expect(read(`${db}.replaced-r1-2/file`)).toBe('second');
+  });
+
+  test.each(['', '/file'])('changes nothing if the old data%s have been removed', (part) => {
+    write(`${db}/file`, 'old');
+    const identities = lines(restore('identify', 'db.service', db));
+    restore('set-aside', db);
+    write(`${db}/file`, 'new');
+    fs.rmSync(join(root, `${db}.replaced-r1${part}`), { recursive: true });
+
+    expect(() => restore('put-back', ...identities)).toThrow(`the old data of ${db} are gone`);
+    expect(read(`${db}/file`)).toBe('new');
+  });
+
+  test('finds no old data in an empty directory, or of a unit that waits for its data', () => {
+    fs.mkdirSync(join(root, db));
+    expect(restore('identify', 'db.service', db)).toBe(`none ${db}\nnone ${privateDb}\n`);
+
+    write('/var/lib/.muster-disk-db', 'an empty image');
+    write('/var/lib/.muster-started/db.service.waiting', '');
+    expect(restore('identify', 'db.service', db)).toBe('');
+  });
+
+  test("a fingerprint changes with each write, but not with systemd's preparations", () => {
+    const seen = new Set<string>();
+    const count = (): number => seen.add(restore('fingerprint', db, '/var/lib/logs')).size;
+    write(`${db}/file`, 'one');
+    count();
+
+    fs.mkdirSync(join(root, '/var/lib/private'));
+    fs.mkdirSync(join(root, '/var/lib/logs'));
+    fs.renameSync(join(root, db), join(root, privateDb));
+    fs.symlinkSync('private/db', join(root, db));
+    fs.chmodSync(join(root, db, 'file'), 0o600);
+    expect(count()).toBe(1);
+
+    write(`${db}/file`, 'two');
+    expect(count()).toBe(2);
+    write('/var/lib/logs/empty', '');
+    expect(count()).toBe(3);
+    fs.rmSync(join(root, db, 'file'));
+    expect(count()).toBe(4);
   });
 
   test('says in its own words that there is no backup yet', () => {

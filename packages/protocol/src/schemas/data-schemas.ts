@@ -17,6 +17,7 @@ import {
   nullableString,
   nullableUint,
   objectList,
+  optionalString,
   optionalUint,
   stringList,
   uint,
@@ -120,6 +121,20 @@ const dataOperation = namedObject('DataOperation', {
   launched: stringList('The units that it has stopped, and launches at its end.'),
   loaded: stringList('The units that a restore has unloaded, and only loads again.'),
   oldData: stringList('The paths under which a move has left the data on `from`.'),
+  undo: Type.Optional(
+    Type.Boolean({ description: 'It returns to the data from before a restore.' }),
+  ),
+  oldDataOn: optionalString(
+    'The machine with the data from before, if the units can go back there.',
+  ),
+  startFailed: Type.Optional(
+    Type.Boolean({ description: 'It has ended with launched units that have not come up.' }),
+  ),
+  canUndo: Type.Optional(
+    Type.Boolean({
+      description: '`data-undo` can return to the data that this restore has replaced.',
+    }),
+  ),
   messages: stringList('The steps and warnings so far.'),
   bytes: nullableUint('How much the current step has transferred.'),
   waitsFor: nullableString('Why it makes no progress.'),
@@ -153,6 +168,12 @@ export const dataOperationStoredResponse = Type.Object({
   operation: nullable(dataOperation, {
     description: 'Null if the unit of a move is on that machine already.',
   }),
+});
+
+export const dataOperationQuery = Type.Object({
+  skipStartCheck: switchParameter(
+    '`true`: it ends once the units are launched, and does not go back if they fail.',
+  ),
 });
 
 export const dataOperationCancelQuery = Type.Object({

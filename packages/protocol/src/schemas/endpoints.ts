@@ -248,6 +248,7 @@ export const endpoints = {
     response: data.dataOperationStoredResponse,
   },
   'DELETE /v1/units/{name}/data-operation': { response: data.dataOperationStoredResponse },
+  'POST /v1/units/{name}/data-undo': { response: data.dataOperationStoredResponse },
 
   'GET /v1/timers': { response: timers.timersResponse },
   'GET /v1/routes': { response: routes.routesResponse },

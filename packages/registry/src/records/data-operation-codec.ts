@@ -21,6 +21,18 @@ export const { encode: encodeDataOperation, parse: parseDataOperation } = namedC
   paths: field.texts,
   oldData: field.texts,
   isInstalled: field.trueOrAbsent,
+  original: field.optional(
+    field.object({
+      machine: field.text,
+      identities: field.optional(field.texts),
+      markers: field.optional(field.texts),
+    }),
+  ),
+  fingerprints: field.optional(field.texts),
+  wayBack: field.optional(field.oneOf(['begun', 'done'])),
+  isUndo: field.trueOrAbsent,
+  hasStartFailed: field.trueOrAbsent,
+  skipsStartCheck: field.trueOrAbsent,
   attempts: field.count,
   error: field.optional(field.text),
   origin: field.origin,

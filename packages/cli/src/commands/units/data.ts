@@ -9,7 +9,11 @@ import type { CommandContext } from '../../connection/context.ts';
 import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
 import { clusterIdentity, listSnapshots } from '../../data-operations/list-snapshots.ts';
 import type { RepositoryAccess } from '../../data-operations/list-snapshots.ts';
-import { cancelOperation, listOperations } from '../../data-operations/manage-operations.ts';
+import {
+  cancelOperation,
+  listOperations,
+  undoRestore,
+} from '../../data-operations/manage-operations.ts';
 import { restoreData } from '../../data-operations/restore-data.ts';
 import { pathInSnapshot } from '../../data-operations/snapshot-path.ts';
 import { dataBackupText } from '../../output/backup-lines.ts';
@@ -83,7 +87,10 @@ export function defineDataVerb(data: Command, context: CommandContext): void {
         'partial',
       ]),
     )
-    .option('--no-wait-for-start', 'return once the data are in place, while the unit starts')
+    .option(
+      '--no-wait-for-start',
+      'return once the data are in place, and keep them even if the unit fails to start',
+    )
     .addOption(yesOption())
     .action((unit: string, _: unknown, verb: Command) =>
       restore(context, unit, verb.optsWithGlobals<RestoreOptions>()),
@@ -146,6 +153,20 @@ function defineOperationVerbs(data: Command, context: CommandContext): void {
       if (unit !== undefined)
         return cancelOperation(context, unitNameOf(unit), verb.optsWithGlobals());
       if (await namesBackup(context, 'cancel')) return showSnapshots(context, 'cancel', options);
+      throw new UsageError('name a unit that "musterctl data status" lists');
+    });
+  data
+    .command('undo')
+    .description('return to the data that the latest restore has replaced')
+    .argument('[unit]', unitHelp)
+    .addOption(yesOption())
+    .addOption(textFormatOption().hideHelp())
+    .action(async (name: string | undefined, options: OutputOptions, verb: Command) => {
+      if (name !== undefined) {
+        const { unit } = await findBackup(context, name, false);
+        return undoRestore(context, unit, verb.optsWithGlobals());
+      }
+      if (await namesBackup(context, 'undo')) return showSnapshots(context, 'undo', options);
       throw new UsageError('name a unit that "musterctl data status" lists');
     });
 }

@@ -40,7 +40,7 @@ MinReadySec=0
 DiskMax=32M
 Backup=2099-01-01
 BackupCommand=test -e /opt/write; test ! -e refuse; sqlite3 -cmd '.timeout 9000' log.db '.backup dump.db'
-RestoreCommand=test ! -e /srv/refuse; rm -f log.db*; mv dump.db log.db
+RestoreCommand=while test -e /srv/hold; do sleep 0.1; done; test ! -e /srv/refuse; rm -f log.db*; mv dump.db log.db
 `,
   '/srv/wiki/compose.yaml': `name: wiki
 volumes: { data: , shared: }
@@ -86,12 +86,20 @@ async function killRestore(line: string): Promise<void> {
   await cluster.wait(['log.service'], { until: 'launched' });
 }
 
-/** Leaves a restore of the SQLite service on the first machine unfinished. */
-async function failRestore(): Promise<void> {
-  await lab.sh(1, 'touch /srv/refuse');
-  await expect(ctl(`data restore --yes --to ${cluster.at(1).name} log`)).rejects.toThrow(
-    'the units stay stopped',
-  );
+/**
+ * Leaves a restore of the SQLite service on the first machine unfinished. It cannot go back, because
+ * the old data vanish meanwhile.
+ * @param holder - the machine with the old data
+ */
+async function failRestore(holder: number): Promise<void> {
+  await lab.sh(1, 'touch /srv/hold /srv/refuse');
+  const said = ctl(`data restore --yes --to ${cluster.at(1).name} log`).catch(String);
+  await untilText(() => ctl('data status'), /Running RestoreCommand=/);
+
+  const oldData = holder === 1 ? 'mv log.replaced-*' : 'umount log; mv .muster-disk-log';
+  await lab.sh(holder, `cd /var/lib/private; ${oldData} "$(mktemp -d -p /var/lib)"`);
+  await lab.sh(1, 'rm /srv/hold');
+  expect(await said).toContain('the units stay stopped');
   await lab.sh(1, 'rm /srv/refuse');
 }
 
@@ -158,7 +166,7 @@ test('a failed dump and a repository on the same disk give no snapshot [nightly]
 
 test('a restore that was given up on a machine does not block a move there [nightly]', async () => {
   const [one, two] = [cluster.at(1).name, cluster.at(2).name];
-  await failRestore();
+  await failRestore(2);
   await expect(ctl(`move --with-data log ${two}`)).rejects.toThrow(
     'restore of its data is unfinished',
   );
@@ -216,7 +224,7 @@ describe('[nightly]', () => {
   });
 
   test('nobody can start a unit whose restore is unfinished', async () => {
-    await failRestore();
+    await failRestore(1);
     expect(await ctl('status')).toContain('The restore of log.service is unfinished');
     await expect(ctl('start log')).rejects.toThrow(/assert/i);
     await ctl('data restore --yes log');

@@ -83,6 +83,7 @@ export const invariants = {
   N2: 'a unit runs on both machines of a move or restore',
   N3: 'a move or restore has deleted data',
   N4: 'a move or restore neither ends with a running unit, nor is listed as a problem',
+  N5: 'a failed move or restore is reported as done, or does not return to the old data',
   /** A job with `Once=yes` runs once for each content, and once more for each requested restart. */
   O1: 'a job with Once=yes has run again without a restart',
   /** The leader's incremental plan equals a plan that is computed from scratch. */

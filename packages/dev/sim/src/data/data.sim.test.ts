@@ -32,6 +32,13 @@ test('[nightly] 100 seeds pass, with faults and restored backups in each phase',
       ...phases.map((phase) => `restored backups: ${phase}`),
       'faults in a restore: switching',
       'waits in status',
+      'undo: done',
+      'a restore goes back: load fails',
+      ...['move', 'restore'].flatMap((kind) => [
+        `a ${kind} goes back: start fails`,
+        `a ${kind} keeps both copies: start fails after a write`,
+        `lost leaders while a ${kind} goes back`,
+      ]),
     ]),
   );
 });
@@ -45,7 +52,7 @@ const resumesRestoredRecords: DataDefect = (context) => {
   return context;
 };
 
-function skipsStep(skipped: string): DataDefect {
+function fakesStep(faked: string, output = ''): DataDefect {
   return ({ machines, ...context }) => ({
     ...context,
     machines: {
@@ -54,7 +61,7 @@ function skipsStep(skipped: string): DataDefect {
         const steps = machines.steps(...connection);
         const runStep = steps.run.bind(steps);
         steps.run = (step, ...rest) =>
-          step === skipped ? Promise.resolve('') : runStep(step, ...rest);
+          step === faked ? Promise.resolve(output) : runStep(step, ...rest);
         return steps;
       },
     },
@@ -63,7 +70,8 @@ function skipsStep(skipped: string): DataDefect {
 
 test.each([
   ['resumes a record from a restored backup', resumesRestoredRecords],
-  ['does not install the copy', skipsStep('install')],
+  ['does not install the copy', fakesStep('install')],
+  ['goes back although the unit has written', fakesStep('fingerprint', 'same /var/lib/db')],
 ])('[nightly] a leader that %s is found', async (_, defect) => {
   let violation = null;
   for (let seed = 1; seed <= 30 && violation === null; seed += 1)

@@ -1,58 +1,117 @@
 import type { Invariant } from '../checks/invariants.ts';
+import { dataUnit } from './disk.ts';
 import { snapshotRows } from './machines.ts';
-import type { DataMachine } from './machines.ts';
+import type { DataMachine, DataWorld } from './machines.ts';
 
 type Report = (invariant: Invariant, seen: string) => void;
 
 /** The program of the sticky unit. It writes rows, and checks the data that it finds. */
 export class Database {
-  readonly #machines: readonly DataMachine[];
+  readonly #world: DataWorld;
   readonly #report: Report;
   #rowCount = 0;
   #mayFindSnapshot = false;
+  /** The row that the next start has to find last. */
+  #newestRow = 0;
+  /** The directory from before the current operation, and its last row when the unit left it. */
+  #original: {
+    readonly on: DataMachine;
+    readonly identity: number | undefined;
+    row: number;
+  } | null = null;
+  #mayFindOriginal = false;
 
-  constructor(machines: readonly DataMachine[], report: Report) {
-    this.#machines = machines;
+  constructor(world: DataWorld, report: Report) {
+    this.#world = world;
     this.#report = report;
   }
 
-  /** A request for a restore allows one start on the snapshot's rows. */
+  /** A request for a restore allows a start on the snapshot's rows, until the unit has written. */
+  beginOperation(on: DataMachine, isRestore: boolean): void {
+    this.#original = { on, identity: on.disk.live?.identity, row: this.#newestRow };
+    this.#mayFindSnapshot = isRestore;
+    this.#mayFindOriginal = false;
+  }
+
+  /** A repeated command asks for the snapshot again. */
   expectRestore(): void {
     this.#mayFindSnapshot = true;
   }
 
+  /** Only the user's `data undo` may give up the rows that were written after a restore. */
+  expectUndo(): void {
+    this.#mayFindOriginal = true;
+  }
+
+  /** Whether the unit runs with the directory that it had before the current operation. */
+  get runsOnOriginal(): boolean {
+    return this.#world.machines.some((each) => each.isUnitRunning && this.#hasOriginal(each));
+  }
+
   start(on: DataMachine): void {
     const { disk, machine } = on;
-    const other = this.#machines.find((each) => each !== on && each.isUnitRunning);
+    const other = this.#world.machines.find((each) => each !== on && each.isUnitRunning);
     if (other !== undefined) this.#report('N2', `it runs on ${machine.id} and ${other.machine.id}`);
     on.isUnitRunning = true;
+
+    const lastRow = disk.live?.rows.at(-1);
+    const isAllowed =
+      (disk.live?.rows === snapshotRows && this.#mayFindSnapshot) ||
+      (this.#hasOriginal(on) && this.#mayFindOriginal && lastRow === this.#original?.row);
     if (this.#rowCount === 0) {
-      disk.live = { rows: snapshotRows, isComplete: true };
+      disk.create(snapshotRows);
       this.#rowCount = snapshotRows.length;
     } else if (!disk.live?.isComplete) {
       this.#report('N1', `the data on ${machine.id} are ${disk.live ? 'partial' : 'missing'}`);
-    } else if (disk.live.rows === snapshotRows && this.#mayFindSnapshot) {
-      this.#mayFindSnapshot = false;
-    } else if (disk.live.rows.at(-1) !== this.#rowCount - 1) {
+    } else if (lastRow !== this.#newestRow && !isAllowed) {
       this.#report('N1', `the data on ${machine.id} lack the newest row`);
     }
-    this.write();
+
+    if (this.#failsOn(on)) void this.#crashSoon(on);
+    else this.#append(on);
   }
 
-  /** Appends a row wherever the unit runs. */
+  /** Appends a row wherever the unit runs well. */
   write(): void {
-    for (const { disk, isUnitRunning } of this.#machines) {
-      if (!isUnitRunning || disk.live === null) continue;
-      disk.live = { ...disk.live, rows: [...disk.live.rows, this.#rowCount] };
-      this.#rowCount += 1;
+    for (const each of this.#world.machines) {
+      if (each.isUnitRunning && !this.#failsOn(each)) this.#append(each);
     }
   }
 
   /** Checks that each row is still in a directory that no later step may delete. */
   checkRows(): void {
-    const directories = this.#machines.flatMap(({ disk }) => [disk.live, ...disk.setAside]);
+    const directories = this.#world.machines.flatMap(({ disk }) => [disk.live, ...disk.setAside]);
     const kept = new Set(directories.flatMap((data) => (data?.isComplete ? data.rows : [])));
     if (kept.size < this.#rowCount)
       this.#report('N3', `${this.#rowCount - kept.size} rows are gone`);
+  }
+
+  async #crashSoon(on: DataMachine): Promise<void> {
+    const { clock, random } = this.#world;
+    await clock.sleep(random.between(10, 1_000), new AbortController().signal);
+    if (!on.isUnitRunning || !this.#failsOn(on)) return;
+
+    if (this.#world.flaw === 'start fails after a write') this.#append(on);
+    on.machine.systemd.crash(dataUnit);
+  }
+
+  #append(on: DataMachine): void {
+    const { disk } = on;
+    if (disk.live === null) return;
+    disk.live = { ...disk.live, rows: [...disk.live.rows, this.#rowCount] };
+    this.#newestRow = this.#rowCount;
+    this.#rowCount += 1;
+
+    if (this.#original !== null && this.#hasOriginal(on)) this.#original.row = this.#newestRow;
+    else this.#mayFindSnapshot = false;
+  }
+
+  #hasOriginal(on: DataMachine): boolean {
+    return on === this.#original?.on && on.disk.live?.identity === this.#original.identity;
+  }
+
+  #failsOn(on: DataMachine): boolean {
+    const { flaw } = this.#world;
+    return flaw !== null && flaw !== 'load fails' && !this.#hasOriginal(on);
   }
 }

@@ -8,10 +8,14 @@ export interface Data {
   readonly rows: readonly number[];
   /** False while it is being copied, or has a dump that is not loaded yet. */
   readonly isComplete: boolean;
+  /** Stands for the directory's inode, which a rename keeps. Absent until it is installed. */
+  readonly identity?: number;
 }
 
 const partial: Data = { rows: [], isComplete: false };
-const digestOf = (data: Data | null): string => JSON.stringify(data);
+const digestOf = (data: Data | null): string =>
+  JSON.stringify(data && [data.rows, data.isComplete]);
+type Steps = Record<string, (args: readonly string[]) => unknown>;
 
 function failUnless(condition: boolean, message: string): void {
   if (!condition) throw new CommandFailedError(message);
@@ -28,6 +32,9 @@ export class Disk {
   #stagedDigest: string | null = null;
   #rememberedDigest: string | null = null;
   #isDumpUnsynced = false;
+  #lastIdentity = 0;
+  /** The data that each move has renamed to `.moved-ID`. */
+  readonly #retired = new Map<string, Data>();
 
   losePower(): void {
     this.#rememberedDigest = null;
@@ -40,7 +47,7 @@ export class Disk {
   }
 
   /** @param moveId - a move takes back only the copy that it has installed itself */
-  moveSteps(moveId: string): Record<string, () => unknown> {
+  moveSteps(moveId: string): Steps {
     const discard = (): void => {
       this.staged = null;
       this.#stagedDigest = null;
@@ -75,17 +82,28 @@ export class Disk {
       retire: () => {
         this.#assertUnchanged();
         this.#rememberedDigest = null;
+        if (this.#retired.has(moveId) || this.live === null) return;
+        this.#retired.set(moveId, this.live);
         this.putAside();
+      },
+      'assert-kept': () =>
+        failUnless(this.#retired.has(moveId) || this.live !== null, 'the old data are gone'),
+      'put-back': () => {
+        const retired = this.#retired.get(moveId);
+        if (retired !== undefined) this.#putBack(retired);
+        this.#retired.delete(moveId);
+        this.#rememberedDigest = null;
       },
       discard: () => {
         uninstall();
         discard();
       },
       clean: discard,
+      ...this.#startCheckSteps(),
     };
   }
 
-  restoreSteps(snapshot: Data): Record<string, () => unknown> {
+  restoreSteps(snapshot: Data): Steps {
     return {
       prepare: () => (this.#downloaded = partial),
       download: () => (this.#downloaded = snapshot),
@@ -97,7 +115,23 @@ export class Disk {
       'mark-started': () => '',
       sync: () => (this.#isDumpUnsynced = false),
       discard: () => (this.#downloaded = null),
+      identify: () => `${this.live?.identity ?? 'none'} ${dataPath}`,
+      'assert-kept': (lines) => this.#findOriginal(lines),
+      'put-back': (lines) => {
+        const original = this.#findOriginal(lines);
+        if (original === this.live) return;
+        this.putAside();
+        this.#putBack(original);
+      },
+      'list-markers': () => '',
+      'copy-markers': () => '',
+      ...this.#startCheckSteps(),
     };
+  }
+
+  /** Gives the database its first directory. */
+  create(rows: readonly number[]): void {
+    this.#install({ rows, isComplete: true });
   }
 
   /** Does what `RestoreCommand=` does. */
@@ -115,6 +149,25 @@ export class Disk {
 
   #install(data: Data | null): void {
     failUnless(this.live === null && data !== null, 'the directory cannot be renamed');
+    this.live = data && { ...data, identity: (this.#lastIdentity += 1) };
+  }
+
+  #startCheckSteps(): Steps {
+    return {
+      fingerprint: () => `${digestOf(this.live)} ${dataPath}`,
+      log: () => 'it cannot start',
+    };
+  }
+
+  #findOriginal([line = '']: readonly string[]): Data {
+    const found = [this.live, ...this.setAside].find((data) => data?.identity === parseInt(line));
+    if (found == null) throw new CommandFailedError('the old data are gone');
+    return found;
+  }
+
+  #putBack(data: Data): void {
+    failUnless(this.live === null, 'the directory cannot be renamed');
+    this.setAside.splice(this.setAside.indexOf(data), 1);
     this.live = data;
   }
 

@@ -1,4 +1,5 @@
 import type { DataMachines } from '@muster/control/data/machines';
+import { CommandFailedError } from '@muster/core';
 import type { Clock } from '@muster/core';
 import { ContactLostError, LockRefusedError } from '@muster/data';
 import type { DataScript, DataSteps } from '@muster/data';
@@ -25,12 +26,16 @@ export class DataMachine {
   }
 }
 
+/** What is wrong with the data of the current operation, or with their new machine. */
+export type Flaw = 'load fails' | 'start fails' | 'start fails after a write';
+
 export interface DataWorld {
   readonly clock: Clock;
   readonly random: Random;
   readonly say: Say;
   readonly method: 'dump' | 'stopped';
   readonly machines: readonly DataMachine[];
+  flaw: Flaw | null;
 }
 
 interface Connection {
@@ -67,13 +72,13 @@ class SimulatedSteps implements DataSteps {
     };
   }
 
-  async run(step: string, _args: readonly string[], signal?: AbortSignal): Promise<string> {
+  async run(step: string, args: readonly string[], signal?: AbortSignal): Promise<string> {
     const { to, script } = this.#connection;
     const action = this.#actions()[step];
     if (action === undefined) throw new Error(`the simulation lacks the step ${step}`);
     await this.#takeTime(signal);
     this.#world.say(to.machine.id, `${script}: ${step}`);
-    const output = await action();
+    const output = await action(args);
     await this.#takeTime(signal);
     return typeof output === 'string' ? output : '';
   }
@@ -89,12 +94,12 @@ class SimulatedSteps implements DataSteps {
     to.disk.staged = copy;
   }
 
-  #actions(): Record<string, () => unknown> {
+  #actions(): Record<string, (args: readonly string[]) => unknown> {
     const { to, script, id } = this.#connection;
     const { method } = this.#world;
     const { systemd } = to.machine;
     const release = () => systemd.script(dataUnit, { isConditionMet: true });
-    if (script === 'command') return { '/bin/load': () => to.disk.loadDump() };
+    if (script === 'command') return { '/bin/load': () => this.#loadDump() };
     if (script === 'move') return { ...to.disk.moveSteps(id), release };
     const tags = ['series=1', `method=${method}`, 'kib=1'];
     const snapshot = {
@@ -114,6 +119,11 @@ class SimulatedSteps implements DataSteps {
       },
       release,
     };
+  }
+
+  #loadDump(): string {
+    if (this.#world.flaw === 'load fails') throw new CommandFailedError('the dump does not load');
+    return this.#connection.to.disk.loadDump();
   }
 
   async #takeTime(canceled?: AbortSignal): Promise<void> {

@@ -1,8 +1,10 @@
 import { cancelDataOperation, requestDataOperation } from '@muster/control/data/request-operation';
+import { requestDataUndo } from '@muster/control/data/request-undo';
 import { runDataOperations } from '@muster/control/data/run-operations';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { applyProject } from '@muster/control/projects/apply-project';
-import { MusterError } from '@muster/core';
+import { writeUnits } from '@muster/control/units/write-units';
+import { canUndoDataRestore, MusterError } from '@muster/core';
 import type { DataOperation } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import { FakeSystemd } from '@muster/systemd';
@@ -15,7 +17,7 @@ import { Trace } from '../trace.ts';
 import { Database } from './database.ts';
 import { dataUnit } from './disk.ts';
 import { DataMachine, simulatedDataMachines, snapshotId } from './machines.ts';
-import type { DataWorld } from './machines.ts';
+import type { DataWorld, Flaw } from './machines.ts';
 
 type LeaderContext = Parameters<typeof runDataOperations>[0];
 /** Changes what the leader works with, to show that an invariant notices a defect. */
@@ -63,8 +65,8 @@ export class DataSimulation {
     const method = random.chance(0.5) ? 'dump' : 'stopped';
     this.#options = options;
     this.#trace = new Trace(() => clock.monotonic(), options.print);
-    this.#world = { clock, random, machines, method, say: this.#trace.say };
-    this.#database = new Database(machines, (invariant, seen) => this.#report(invariant, seen));
+    this.#world = { clock, random, machines, method, say: this.#trace.say, flaw: null };
+    this.#database = new Database(this.#world, (invariant, seen) => this.#report(invariant, seen));
     for (const each of machines) this.#equip(each, defect);
   }
 
@@ -129,24 +131,64 @@ export class DataSimulation {
     const request = { kind, source, target } as const;
     // A move refuses a machine with old data, and asks the user to rename them.
     if (kind === 'move') target.disk.putAside();
+    this.#database.beginOperation(source, kind === 'restore');
+    this.#world.flaw = this.#chooseFlaw(kind);
+    this.#trace.say('flaw', this.#world.flaw ?? 'none');
+
     const backups: Backup[] = [];
     this.#cluster.onCommit = (keys) => {
       if (keys.some((key) => key.includes('/data-operation/')))
         backups.push(this.#cluster.store.backup());
     };
     await this.#request(request);
-    let isDisturbed = false;
-    for (let faults = random.below(4); faults > 0; faults -= 1) {
-      await this.#pass(random.between(0, 7_000));
-      const operation = await this.#operation();
-      if (operation === undefined || operation.result !== undefined) break;
-      this.#count(`faults in a ${kind}: ${operation.phase}`);
-      isDisturbed = true;
-      await this.#disturb(request);
+    const operation = await this.#finish(request, await this.#injectFaults(request));
+    if (operation !== undefined && canUndoDataRestore(operation) && random.chance(0.3)) {
+      await this.#requestUndo();
+      await this.#finish(request, await this.#injectFaults(request));
     }
-    await this.#finish(request, isDisturbed);
     this.#cluster.onCommit = ignore;
     return backups;
+  }
+
+  #chooseFlaw(kind: Request['kind']): Flaw | null {
+    const { random, method } = this.#world;
+    if (!random.chance(0.5)) return null;
+    if (kind === 'restore' && method === 'dump' && random.chance(0.4)) return 'load fails';
+    return random.chance(0.7) ? 'start fails' : 'start fails after a write';
+  }
+
+  /** Returns whether the operation has met a fault. */
+  async #injectFaults(request: Request): Promise<boolean> {
+    const { random, flaw } = this.#world;
+    let isDisturbed = false;
+    for (let faults = random.below(4); faults > 0; faults -= 1) {
+      // The way back is short and comes late, so random times would rarely hit it.
+      const aimsAtWayBack = flaw !== null && random.chance(0.5);
+      while (aimsAtWayBack && (await this.#isBeforeWayBack())) await this.#pass(stepMs);
+      await this.#pass(random.between(0, aimsAtWayBack ? 2_000 : 7_000));
+
+      const operation = await this.#operation();
+      if (operation === undefined || operation.result !== undefined) break;
+      this.#count(`faults in a ${request.kind}: ${operation.phase}`);
+      isDisturbed = true;
+      await this.#disturb(request, operation);
+    }
+    return isDisturbed;
+  }
+
+  async #isBeforeWayBack(): Promise<boolean> {
+    const operation = await this.#operation();
+    return (
+      operation !== undefined &&
+      operation.result === undefined &&
+      operation.error === undefined &&
+      !operation.isUndo
+    );
+  }
+
+  async #requestUndo(): Promise<void> {
+    this.#database.expectUndo();
+    await this.#ask('undo', requestDataUndo(this.#writer(), dataUnit));
   }
 
   async #request({ kind, target }: Request): Promise<void> {
@@ -173,7 +215,7 @@ export class DataSimulation {
     while (!(await Promise.race([isAnswered, Promise.resolve(false)])));
   }
 
-  async #disturb({ kind, source, target }: Request): Promise<void> {
+  async #disturb({ kind, source, target }: Request, operation: DataOperation): Promise<void> {
     const { random, machines } = this.#world;
     const fault = random.weighted({ power: 4, crash: 3, cut: 2, etcd: 1, cancel: 1 });
     if (fault === 'cancel')
@@ -191,7 +233,10 @@ export class DataSimulation {
     const victim = { leader, source, target }[role];
     this.#count(`lost: ${role}`);
     // A restore on another machine takes an absent source for dead, as a failover does.
-    const isPresumedDead = kind === 'restore' && victim === source && source !== target;
+    const left = operation.isUndo ? target : source;
+    const isPresumedDead = kind === 'restore' && victim === left && source !== target;
+    if (victim === leader && operation.wayBack === 'begun')
+      this.#count(`lost leaders while a ${kind} goes back`);
     await this.#lose(victim, isPresumedDead ? 'power' : fault);
   }
 
@@ -221,26 +266,60 @@ export class DataSimulation {
     await this.#pass(2_000);
   }
 
-  /** Waits for the end, and repeats the command once if `status` asks for that. */
-  async #finish(request: Request, isDisturbed: boolean): Promise<void> {
+  /** Waits for the end, and runs one more command if `status` asks for that. */
+  async #finish(request: Request, isDisturbed: boolean): Promise<DataOperation | undefined> {
     let operation = await this.#awaitResult();
-    this.#count(`${request.kind}: ${operation?.result}`);
-    if (!isDisturbed && operation?.result !== 'done')
-      this.#report('N4', 'it fails without a fault');
-    if (operation?.isCanceled && operation.phase !== 'over')
-      this.#report('N4', 'it was canceled, but not undone');
+    const what = operation?.isUndo ? 'undo' : request.kind;
+    this.#count(`${what}: ${operation?.result}`);
+    this.#checkResult(operation, isDisturbed);
+
+    const { flaw } = this.#world;
+    if (operation?.wayBack === 'done' && !operation.isUndo)
+      this.#count(`a ${what} goes back: ${flaw}`);
+    this.#world.flaw = null;
+
     if (operation?.phase !== 'over') {
       await this.#checkExplained();
       this.#count('repeated commands');
-      await this.#request(request);
+      const undoes =
+        operation !== undefined &&
+        canUndoDataRestore(operation) &&
+        (operation.isUndo || this.#world.random.chance(0.5));
+      await (undoes ? this.#requestUndo() : this.#request(request));
       operation = await this.#awaitResult();
+    } else if (operation.hasStartFailed) {
+      this.#count(`a ${what} keeps both copies: ${flaw}`);
+      const start = [{ name: dataUnit, desiredState: 'launched' as const, restart: true }];
+      await this.#ask('repairs and starts it', writeUnits(this.#writer(), start, { by: 'user' }));
     }
+
     await this.#pass(15_000);
-    const expected = operation?.result === 'done' ? request.target : request.source;
-    if (operation?.phase !== 'over') this.#report('N4', `it stays ${operation?.phase}`);
-    if (!expected.isUnitRunning)
-      this.#report('N4', `it is ${operation?.result}, but nothing runs on ${expected.machine.id}`);
+    this.#checkRunning(request, operation);
     this.#database.checkRows();
+    return operation;
+  }
+
+  #checkResult(operation: DataOperation | undefined, isDisturbed: boolean): void {
+    const { flaw } = this.#world;
+    const { result, phase, wayBack, isCanceled } = operation ?? {};
+    if (isCanceled && phase !== 'over') this.#report('N4', 'it was canceled, but not undone');
+    if (flaw !== null && result === 'done') this.#report('N5', `it is done, although the ${flaw}`);
+    if (isDisturbed) return;
+
+    if (flaw === null && result !== 'done') this.#report('N4', 'it fails without a fault');
+    if (flaw !== null && flaw !== 'start fails after a write' && wayBack !== 'done')
+      this.#report('N5', `the ${flaw}, and it does not go back`);
+  }
+
+  #checkRunning({ source, target }: Request, operation: DataOperation | undefined): void {
+    const { phase, result, wayBack, isUndo, hasStartFailed } = operation ?? {};
+    const hasNewData = wayBack !== 'done' && (isUndo || result === 'done' || hasStartFailed);
+    const expected = hasNewData ? target : source;
+    if (phase !== 'over') this.#report('N4', `it stays ${phase}`);
+    if (!expected.isUnitRunning)
+      this.#report('N4', `it is ${result}, but nothing runs on ${expected.machine.id}`);
+    else if (!hasNewData && !this.#database.runsOnOriginal)
+      this.#report('N5', `it is ${result}, but the unit lacks its old data`);
   }
 
   async #awaitResult(): Promise<DataOperation | undefined> {
