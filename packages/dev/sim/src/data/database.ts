@@ -89,7 +89,8 @@ export class Database {
   async #crashSoon(on: DataMachine): Promise<void> {
     const { clock, random } = this.#world;
     await clock.sleep(random.between(10, 1_000), new AbortController().signal);
-    if (!on.isUnitRunning || !this.#failsOn(on)) return;
+    const isActive = on.machine.systemd.peek(dataUnit)?.activeState === 'active';
+    if (!isActive || !this.#failsOn(on)) return;
 
     if (this.#world.flaw === 'start fails after a write') this.#append(on);
     on.machine.systemd.crash(dataUnit);
