@@ -111,7 +111,7 @@ function packSource(root: string): Buffer {
   const withPages = [
     '.',
     'packages',
-    ...below('packages').filter((path) => is(path).isDirectory()),
+    ...[...below('packages'), ...below('packages/dev')].filter((path) => is(path).isDirectory()),
   ];
   const paths = [
     'LICENSE',
