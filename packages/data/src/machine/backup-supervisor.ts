@@ -6,6 +6,7 @@ import {
   backupSecretOf,
   backupUnitsOf,
   dataScriptDirectory,
+  messageOf,
   tryOrNull,
   unitsWithBackup,
 } from '@muster/core';
@@ -47,6 +48,7 @@ export class BackupSupervisor {
     let reported: Machine['backupFaults'] = [];
     let seen: unknown;
     let nextPassAt = 0;
+    let lastFailure: string | null = null;
     while (!signal.aborted) {
       const records = readBackupRecords();
       const faults = backupFaultsOf(records);
@@ -58,10 +60,16 @@ export class BackupSupervisor {
       const hasChanged = !isDeepStrictEqual(seen, [loadedAt, records]);
       seen = [loadedAt, records];
       if (loadedAt !== null && (hasChanged || clock.monotonic() >= nextPassAt)) {
-        const isIdle = await this.#pass(records).catch((err: unknown) => {
-          log.debug({ err }, 'cannot look after the backups, will try again');
-          return false;
-        });
+        let isIdle = false;
+        try {
+          isIdle = await this.#pass(records);
+          lastFailure = null;
+        } catch (err) {
+          // An outage of etcd would otherwise repeat the warning at each pass.
+          const level = messageOf(err) === lastFailure ? 'debug' : 'warn';
+          log[level]({ err }, 'cannot look after the backups, will try again');
+          lastFailure = messageOf(err);
+        }
         nextPassAt = clock.monotonic() + (isIdle && !hasChanged ? idleIntervalMs : busyIntervalMs);
       }
       await clock.sleep(pollMs, signal);

@@ -20,6 +20,8 @@ readonly RUN_ID
 readonly HOLD_UNIT=muster-hold-$RUN_ID.service
 # restic ends with this status if a file has vanished or cannot be read.
 readonly INCOMPLETE=3
+# BackupCommand= waits this many seconds for the start of its unit to begin, and for it to end.
+readonly START_DELAY_LIMIT=60 START_LIMIT=900
 # Both restic and du take these options.
 EXCLUDES=()
 for excluded in ${MUSTER_EXCLUDES:-}; do
@@ -158,8 +160,42 @@ remove_dump_service() {
   rm -f "/run/systemd/system/$service"
 }
 
+# After a boot or a restore, the timer catches up on a missed run, perhaps before musterd has asked
+# for the unit's start. The job's After= has no effect then. systemd cannot tell such a unit from
+# one that was stopped on purpose, and some commands work without it, so the limits are no failure.
+wait_for_start() {
+  local waited limit
+  [[ " $MUSTER_SERVICES " == *" $UNIT "* ]] || return 0
+
+  for ((waited = 0; ; waited++)); do
+    case $(systemctl show -p SubState --value "$UNIT") in
+      dead* | auto-restart*) limit=$START_DELAY_LIMIT ;;
+      condition | start*) limit=$START_LIMIT ;;
+      *) return 0 ;;
+    esac
+    ((waited < limit)) || return 0
+    ((waited > 0)) || echo "Waiting for $UNIT to start"
+    sleep 1
+  done
+}
+
+# The output may contain secrets, and readers see the failure in "musterctl status". So this takes
+# only fixed phrases from it.
+fail_with_dump_reason() {
+  local service=$1 output=$2 status reason
+  local phrases='No space left on device|Disk quota exceeded|Read-only file system|Permission denied'
+  phrases+='|No such file or directory|Connection refused|command not found|Cannot allocate memory'
+  status=$(systemctl show -p ExecMainStatus --value "$service")
+  # The status is 0 if systemd could not even run the command.
+  [[ $status != 0 ]] || status=
+  reason=$(grep -oiE "$phrases" <<<"$output" | head -n 1) || true
+
+  fail "BackupCommand= has failed${status:+ with status $status}${reason:+ ($reason)}." \
+    "Its output is in the journal of the backup's job."
+}
+
 run_dump_service() {
-  local service status=0
+  local service status=0 output
   service=$(dump_service_name)
   {
     cat "/run/muster-data/$UNIT.dump"
@@ -168,8 +204,9 @@ run_dump_service() {
   } >"/run/systemd/system/$service"
   systemctl start -q "$service" || status=$?
   journalctl --sync
-  journalctl -q -o cat -n 20 -u "$service"
-  ((status == 0)) || fail 'BackupCommand= has failed'
+  output=$(journalctl -q -o cat -n 20 -u "$service")
+  echo "$output"
+  ((status == 0)) || fail_with_dump_reason "$service" "$output"
 }
 
 # The repository. From here on, a function's remaining arguments are the real paths of the data.
@@ -263,9 +300,18 @@ final_tags() {
   fi
 }
 
+# Append-only storage refuses this, which makes no backup worse. restic 0.18 then ends with status 0.
+forget_or_warn() {
+  if watched "$PATIENCE" forget -q "$@" && ! grep -q '^unable to remove' "$WORK/errors"; then
+    return 0
+  fi
+  echo 'warning: old snapshots cannot be removed, which is normal only for append-only storage'
+  return 1
+}
+
 # Marks the draft with this tag as complete. Other snapshots expire only after the verification.
 finish_backup() {
-  local series=$1 tag=$2 tags json id
+  local series=$1 tag=$2 tags json id can_forget=true
   local -a drafts
   tags=$(final_tags "$@")
   must tag -q --host "$CLUSTER" --tag "$tag" --set "$tags"
@@ -276,14 +322,20 @@ finish_backup() {
   record backed-up
   record tags "$tags" || true
   mapfile -t drafts < <(snapshot_ids '"draft"' <<<"$json")
-  ((${#drafts[@]} == 0)) || must forget -q "${drafts[@]}"
+  ((${#drafts[@]} == 0)) || forget_or_warn "${drafts[@]}" || can_forget=false
+
   if [[ -n $REPAIR ]]; then
     finish_repair "$REPAIR"
   else
     verify_repository
   fi
-  must forget -q --host "$CLUSTER" --tag "series=$series" \
-    --keep-within 2d --keep-daily 14 --keep-monthly 12 --prune
+
+  # A prune that cannot delete would upload the repacked data again after each backup.
+  if [[ $can_forget == true ]]; then
+    forget_or_warn --host "$CLUSTER" --tag "series=$series" \
+      --keep-within 2d --keep-daily 14 --keep-monthly 12 --prune || true
+  fi
+
   rm -f "$RECORD/attempts" "$RECORD/stops" "$RECORD/verify-error"
   if [[ $METHOD == live ]]; then
     echo 'The files were copied while they could change, so they may be inconsistent.'
@@ -306,6 +358,7 @@ back_up_live() {
 }
 
 back_up_with_dump() {
+  wait_for_start
   run_dump_service
   back_up_live "$@"
 }

@@ -294,9 +294,9 @@ describe('backup', () => {
   });
 
   test.each([
-    [0, /^check .*db.service$/m],
-    [1, /^check .* --read-data-subset=[1-4]\/4$/m],
-    [2, /^check .* --read-data$/m],
+    [0, /^check --no-lock --with-cache$/m],
+    [1, /^check --no-lock --cache-dir \S+ --read-data-subset=[1-4]\/4$/m],
+    [2, /^check --no-lock --cache-dir \S+ --read-data$/m],
   ])('reads the data that are due after %d weeks', (weeks, call) => {
     write(`${db}/file`, 'data');
     backUp(0);
@@ -304,6 +304,87 @@ describe('backup', () => {
     write('/run/calls', '');
     backUp(0);
     expect(read('/run/calls')).toMatch(call);
+  });
+
+  /** Makes restic run these lines before it succeeds. */
+  function backUpWith(lines: string, method = 'live'): string {
+    write(`${db}/file`, 'data');
+    write('/run/calls', '');
+    fakeProgram(
+      'restic',
+      `echo "$*" >>/run/calls
+      ${lines}
+      if [[ $1 != snapshots ]]; then exit 0; fi
+      printf '[{"tags":["%s"],"id":"0123456789"},{"time":0,"tags":["draft"],"id":"d"}]' "$6"`,
+    );
+    return run(backupScript, 'cluster', 'db.service', method, db);
+  }
+
+  test('only a check without the cache decides about damage, or ends a known fault', () => {
+    const checks = () => read('/run/calls').match(/(?<=^check --no-lock )\S+/gm);
+    backUpWith('');
+
+    backUpWith(`[[ $3 != --with-cache ]] || { echo 'cannot read the cache' >&2; exit 1; }`);
+    expect(checks()).toEqual(['--with-cache', '--cache-dir']);
+
+    write(`${record}/verify-error`, 'cannot verify');
+    backUpWith('');
+    expect(checks()).toEqual(['--cache-dir']);
+
+    write(`${record}/damaged`, '');
+    expect(() => backUpWith('')).toThrow('is damaged');
+  });
+
+  test('a cached check keeps the request for a full one that arrives meanwhile', () => {
+    backUpWith('');
+    backUpWith(`[[ $1 != check ]] || rm ${record}/verified-week`);
+    expect(list(record)).not.toContain('verified-week');
+  });
+
+  test.each([0, 1])('only warns if the storage refuses to delete (status %d)', (status) => {
+    const output = backUpWith(
+      `[[ $1 != forget ]] || { echo 'unable to remove' >&2; exit ${status}; }`,
+    );
+    expect(output).toMatch(/warning: .*append-only.*is backed up/s);
+    expect(read('/run/calls')).not.toContain('--prune');
+    expect(list(record)).toEqual(['backed-up', 'location', 'tags', 'verified-week']);
+  });
+
+  describe('with BackupCommand=', () => {
+    /** The unit goes through these substates, one each second. Returns the one that the dump met. */
+    function dump(states: string, status = 0): string {
+      variables = { MUSTER_SERVICES: 'db.service' };
+      write('/run/muster-data/db.service.dump', '');
+      write('/run/systemd/system/other', '');
+      write('/run/states', `${states.replaceAll(' ', '\n')}\n`);
+      fakeProgram('sleep', `[[ $1 == 1 ]] && sed -i '1{$!d}' /run/states`);
+      fakeProgram('journalctl', 'echo "postgres://app:hunter2@db: No space left on device"');
+      fakeProgram(
+        'systemctl',
+        `case $* in
+          *SubState*) head -n 1 /run/states ;;
+          *ExecMainStatus*) echo ${status} ;;
+          start*) head -n 1 /run/states >/run/met; exit ${status} ;;
+        esac`,
+      );
+      backUpWith('', 'dump');
+      return read('/run/met').trim();
+    }
+
+    test.each([
+      ['is about to start', 'dead dead start-pre start running', 'running'],
+      ['starts slowly', `${'start '.repeat(70)}running`, 'running'],
+      ['stays stopped', 'dead', 'dead'],
+      ['has failed', 'failed running', 'failed'],
+    ])('waits as long as it helps for a unit that %s', (_, states, met) => {
+      expect(dump(states)).toBe(met);
+    });
+
+    test('records a known reason of a failure, but nothing else of the output', () => {
+      expect(() => dump('running', 3)).toThrow('BackupCommand= has failed');
+      expect(read(`${record}/error`)).toContain('status 3 (No space left on device)');
+      expect(read(`${record}/error`)).not.toContain('hunter2');
+    });
   });
 
   test('ends a restic that only retries, and records its reason', () => {
@@ -398,6 +479,19 @@ describe('with the real restic [nightly]', () => {
     expect(list(record)).toEqual(['backed-up', 'location', 'tags', 'verified-week']);
     download('whole');
     expect(read('/var/lib/.muster-restore-db/data/photo')).toBe(photo);
+  }, 300_000);
+
+  test('the weekly check finds changed listings, of which the cache has a good copy', () => {
+    const cached = fs.readdirSync(join(root, 'var/cache'), { recursive: true, encoding: 'utf8' });
+    const listing = cached.map((path) => /\/(data\/\w\w\/\w{64})$/.exec(path)?.[1]).find(Boolean);
+    const pack = join(storage, 'db.service', listing ?? '');
+    fs.chmodSync(pack, 0o600);
+    fs.writeFileSync(pack, fs.readFileSync(pack).fill(0, 20, 24));
+    job('live', db);
+
+    write(`${record}/verified-week`, `${Number(read(`${record}/verified-week`)) - 1}`);
+    expect(() => job('live', db)).toThrow('is damaged');
+    expect(() => job('live', db)).toThrow('is damaged');
   }, 300_000);
 
   test('a repair forgets only the snapshots that it cannot heal', () => {

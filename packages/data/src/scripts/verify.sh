@@ -5,6 +5,7 @@ readonly WEEK_SECONDS=604800
 readonly PARTS=4
 
 # Takes options of "restic check". Returns 1 for damage, and fails if the storage does not answer.
+# It begins with an empty cache, and so downloads the listings of all snapshots.
 check_repository() {
   local cache=$RESTIC_CACHE_DIR/check-$UNIT reason
   # A check that is killed leaves its temporary cache behind.
@@ -26,18 +27,31 @@ assert_undamaged() {
     fail "the repository is damaged, so a restore may fail: musterctl data repair $UNIT"
 }
 
+# Compares the storage's list of files with the listings that the backups have cached. That finds
+# missing files at almost no cost, but no changed bytes. A failure may be the fault of the cache.
+passes_cached_check() {
+  watched "$PATIENCE" check --no-lock --with-cache &>/dev/null
+}
+
 # Checks the structure. Each week it also reads one part of the data, and all after a longer pause.
 verify_repository() {
   local week=$((EPOCHSECONDS / WEEK_SECONDS)) last
   local -a options=()
   assert_undamaged
   last=$(recorded verified-week)
+  echo 'Verifying the repository'
+
+  if [[ $last == "$week" && ! -e $RECORD/verify-error ]] && passes_cached_check; then
+    # A restore that has failed meanwhile has removed the file, to ask for a full check.
+    touch -c "$RECORD/verified-week"
+    return 0
+  fi
+
   case $((week - ${last:-0})) in
     0) ;;
     1) options=("--read-data-subset=$((week % PARTS + 1))/$PARTS") ;;
     *) options=(--read-data) ;;
   esac
-  echo 'Verifying the repository'
   # The errors of the first check may come from an outage that has ended.
   check_repository "${options[@]}" || check_repository "${options[@]}" || record damaged
   assert_undamaged
@@ -48,10 +62,11 @@ verify_repository() {
 drop_unreadable_data() {
   local -a packs
   echo 'Looking for damaged data'
+  # A good copy in the cache would hide a damaged file of the index.
   if restic_has repair 'packs'; then
-    must repair index -q
+    must repair index -q --no-cache
   else
-    must rebuild-index -q
+    must rebuild-index -q --no-cache
   fi
   if check_repository --read-data; then
     return 0

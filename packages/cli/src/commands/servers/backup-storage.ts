@@ -77,7 +77,7 @@ async function setStorage(
     'The storage is set. Keep the file outside the cluster: it restores everything, and gives root.',
   );
   printText(
-    "Machines with a Backup= unit get the storage's keys, which can delete every backup, so turn on versioning there.",
+    "Machines with a Backup= unit get the storage's keys, which can delete every backup, so turn on versioning there, and let noncurrent versions expire after 30 days.",
   );
   await show(context, body.storage?.pausedBy ? body : await awaitBackup(context, body));
 }
