@@ -226,7 +226,9 @@ class Decision {
       .filter((copy) => credentialsOf(model, copy).includes(credential));
     const restarted = copies.filter(
       (copy) =>
-        !newerCredentials(model, copy).includes(credential) && !lacksCredential(model, copy),
+        !newerCredentials(model, copy).includes(credential) &&
+        !lacksCredential(model, copy) &&
+        !hasRunEndedBefore(model, copy, credential),
     );
     const unsteady =
       users.find((name) => this.#busy.has(name) || isBetweenMachines(model, name)) ??
@@ -276,6 +278,14 @@ function lacksCredential(model: Model, copy: Assignment): boolean {
   if (details?.code !== 'credential-not-set') return false;
   const name = details.credential;
   return credentialsOf(model, copy).includes(name) && !model.snapshot.credentials.has(name);
+}
+
+/** Whether a job with `Once=yes` ended before the value was set. It is not run again to try it. */
+function hasRunEndedBefore(model: Model, { unit, run }: Assignment, credential: string): boolean {
+  if (run == null || run.outcome === 'open') return false;
+
+  const { runs, credentials } = model.snapshot;
+  return (runs.get(unit)?.modRevision ?? 0) < (credentials.get(credential)?.restartRevision ?? 0);
 }
 
 /**

@@ -165,6 +165,28 @@ test('a failed run counts against the secret that it waited for, but not against
   expect(runs).toEqual(['a']);
 });
 
+test('a failed migration does not keep a changed secret from the services', async () => {
+  const secret = '[Service]\nLoadCredential=key\n';
+  const version = (name: string, program: string): Units => [
+    { name: job, file: `${jobFile(name, { program })}${secret}`, desiredState: 'launched' },
+    ...template('web', 2, name, `${secret}[Unit]\nAfter=${job}`),
+  ];
+  await cluster.setCredential('key', 'old');
+  expect(await cluster.apply({ units: version('v1', 'sleep 3') })).toMatchObject({ state: 'done' });
+  expect(await cluster.apply({ units: version('v2', 'false') })).toMatchObject({ state: 'stuck' });
+
+  await cluster.setCredential('key', 'new');
+  await cluster.clock.advance(60_000);
+
+  const snapshot = await cluster.snapshot();
+  const copies = [...snapshot.credentials.values()].flatMap(
+    (credential) => renderCredentialRestarts(snapshot, createExplainer(), credential).copies,
+  );
+  expect(copies.map((copy) => copy.state)).toEqual(['skipped', 'up', 'up']);
+  expect(await cluster.programs()).toMatchObject({ 'web@1': 'v1', 'web@2': 'v1' });
+  expect(runs).toEqual(['v1', 'v2']);
+});
+
 test('a rollout tells a failed job from a service that is down', async () => {
   const unitsWith = (program: string): Units => [
     ...shop(jobFile('a', { program: program === 'missing' ? 'false' : 'sleep 3' })),
