@@ -679,6 +679,7 @@ export {
   unitsWithBackup,
 } from './data/backup-job.ts';
 export { backupUnitsOf } from './data/backup-names.ts';
+export { splitDataWarnings } from './data/split-data.ts';
 export { backupGroupsOf, isBeingRestored, unitsNeededForRestores } from './data/backup-groups.ts';
 export { isSameBackupGroup } from './model/backup-group.ts';
 export type { AwaitedData, BackupGroup, UncheckedStart } from './model/backup-group.ts';

@@ -29,8 +29,8 @@ interface KnownOthers {
   readonly systemdFindings?: readonly SystemdFinding[] | undefined;
   /** Why the local podman refuses a Quadlet file. */
   readonly podmanRefusal?: string | undefined;
-  /** Warnings that containers on a shared network may be placed on different machines. */
-  readonly networkWarnings?: readonly string[] | undefined;
+  /** Warnings that units which share a network or data may be placed on different machines. */
+  readonly placementWarnings?: readonly string[] | undefined;
   readonly findUnit?: (name: string) => CompanionUnit | null;
 }
 
@@ -44,7 +44,7 @@ type Located = UnitOption & { readonly line: number };
  * @returns the errors, then the warnings, each sorted by line
  */
 export function verifyUnit(name: string, text: string, others: KnownOthers = {}): LintFinding[] {
-  const { systemdFindings = [], findUnit = () => null, networkWarnings = [] } = others;
+  const { systemdFindings = [], findUnit = () => null, placementWarnings = [] } = others;
   const nameProblem = checkUnitName(name) ?? reservedNameProblem(name);
   const nameErrors = nameProblem === null ? [] : [errorFinding(null, nameProblem)];
   try {
@@ -61,7 +61,7 @@ export function verifyUnit(name: string, text: string, others: KnownOthers = {})
     const ownWarnings = [
       ...warnings,
       ...companionWarnings(file, name, findUnit),
-      ...networkWarnings,
+      ...placementWarnings,
     ].filter((message) => !unknown.has(message) && !systemdRefusals.includes(message));
     const findings = [
       ...[...refusals, ...unknown, ...systemdRefusals].map((each) =>

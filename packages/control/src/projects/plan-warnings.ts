@@ -1,4 +1,10 @@
-import { holderAssignmentsOf, templateOrName, unitFactsIn, unkeptVolumesOf } from '@muster/core';
+import {
+  holderAssignmentsOf,
+  splitDataWarnings,
+  templateOrName,
+  unitFactsIn,
+  unkeptVolumesOf,
+} from '@muster/core';
 import { confinementWarnings } from '@muster/core/confinement';
 import { bundleDigestsBySource } from '@muster/core/files';
 import type { PlannedUnitChangeBody } from '@muster/protocol';
@@ -26,6 +32,8 @@ export function planWarningFinder(
   const ofRoutes = routeWarnings(snapshot, routing);
   const ofLostRoutes = lostRouteWarnings(snapshot, routing);
   const ofSharedData = sharedDataDirWarner(draft);
+  const launched = [...draft.next.units].filter(([, unit]) => unit.desiredState === 'launched');
+  const ofSplitData = splitDataWarnings({ units: new Map(launched), files: wanted.files });
   const ofData = ({ unit, action, to }: PlannedUnitChangeBody): string[] => {
     const pin = snapshot.pins.get(unit);
     if (pin === undefined) return [];
@@ -58,6 +66,7 @@ export function planWarningFinder(
     ...renamedBackupWarnings(draft, change.unit),
     ...ofDestroy(change.unit),
     ...(hashes.has(change.unit) ? ofSharedData(change.unit) : []),
+    ...[ofSplitData.get(change.unit) ?? []].flat(),
     ...(peers.get(change.unit) ?? []),
     ...ofPlace(change),
     ...lostFileWarnings(draft, hashes.get(change.unit)),

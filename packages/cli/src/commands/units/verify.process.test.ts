@@ -193,6 +193,14 @@ test('a directory without units names those below it, where containers may be pa
   );
 });
 
+test('instances that would split their uploads get one warning', async () => {
+  const fleet = '[X-Fleet]\nPorts=auto\nRoute=shop.example.org\nSticky=yes\n';
+  cli().unitFile('split/web@.service', `${simple}StateDirectory=uploads\n${fleet}`);
+  cli().unitFile('split/muster.yaml', 'project: shop\nunits:\n  web@: 3\n');
+  const { out } = await verify('split');
+  expect(out.match(/warning: .*each instance has its own \/var\/lib\/uploads/g)).toHaveLength(1);
+});
+
 test('--confined names the file, the line, the rule and a remedy', async () => {
   cli().unitFile('units/shop-web@.service', `${simple}MemoryMax=64M\nCPUQuota=10%\n`);
   expect((await verify('--confined', 'units')).err).toContain('--confined needs a project');

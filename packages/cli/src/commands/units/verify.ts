@@ -17,6 +17,7 @@ import {
   templateOrName,
   tryParseUnitFile,
   serializeUnitFile,
+  splitDataWarnings,
   TextEncodingError,
 } from '@muster/core';
 import type { CompanionUnit } from '@muster/core';
@@ -251,6 +252,10 @@ async function verifySources(
   const systemdFindings = await analysis.catch(() => null);
   const refusals = checkQuadlets(texts);
   const parted = podmanNetworkWarnings(texts);
+  const launched = read.filter(({ merged }) => (merged?.desiredState ?? 'launched') === 'launched');
+  // The name of a unit stands in for the hash of its text.
+  const units = new Map(launched.map(({ name }) => [name, { hash: name }]));
+  const split = splitDataWarnings({ units, files: texts });
   // For cross-unit checks, the other verified files are treated as if they were submitted.
   const findUnit = (name: string): CompanionUnit | null => {
     const file = tryParseUnitFile(texts.get(name));
@@ -264,7 +269,7 @@ async function verifySources(
             systemdFindings: systemdFindings?.get(name),
             findUnit,
             podmanRefusal: refusals.get(name),
-            networkWarnings: parted.get(name),
+            placementWarnings: [parted.get(name) ?? [], split.get(name) ?? []].flat(),
           }).concat(check(name, content))
         : [content];
     if (merged === undefined) return findings.map((finding) => ({ file, unit: name, ...finding }));

@@ -24,6 +24,34 @@ async function warnings(
   return changes.flatMap((change) => change.warnings).filter((text) => about.test(text));
 }
 
+describe('the instances of a route', () => {
+  const split = /each instance has its own/;
+  const route = 'Ports=auto\nRoute=shop.example.org';
+  const web = (count: number, fleet: string, directory = 'uploads'): ProjectApplyRequest => ({
+    units: template('web', count, 'v1', `${fleet}\n[Service]\nStateDirectory=${directory}`),
+  });
+
+  test('get a warning about their state directory, also when one is added', async () => {
+    const warning = expect.stringMatching(/\/var\/lib\/uploads.*one instance.*object storage/);
+    const sticky = `${route}\nSticky=yes`;
+    expect(await warnings(web(2, sticky), split)).toEqual([warning, warning]);
+
+    await cluster.apply(web(1, sticky));
+    expect(await warnings(web(2, sticky), split)).toEqual([warning]);
+  });
+
+  test.each([
+    ['there is only one', web(1, route)],
+    ['the unit has no route', web(2, 'Sticky=yes')],
+    ['each has its own host', web(2, 'Ports=auto\nRoute=%i.example.org')],
+    ['each names its own directory', web(2, route, 'db-%i')],
+    ['the data may be lost', web(2, `${route}\nSticky=no`)],
+    ['they share a machine', web(2, `${route}\nMachineOf=db.service`)],
+  ])('get no warning if %s', async (_, { units = [] }) => {
+    expect(await warnings({ units: [service('db'), ...units] }, split)).toEqual([]);
+  });
+});
+
 describe('a data directory', () => {
   const shared = /uses .* too/;
 
