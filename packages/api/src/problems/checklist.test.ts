@@ -59,6 +59,7 @@ test('a sticky unit needs both the option and a storage', async () => {
   };
   addSticky('db.service', 'Backup=daily');
   addSticky('replica.service', 'Backup=no');
+  addSticky('cache.service', 'Backup=off');
   addSticky('files.service', 'MachineOf=db.service');
   expect(await item('data')).toMatchObject({
     title: 'a backup of db.service',

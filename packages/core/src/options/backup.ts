@@ -30,10 +30,15 @@ export interface BackupPolicy {
   readonly excludes: readonly string[];
 }
 
+/** Whether the file has `Backup=no`, in any spelling of a boolean. */
+export function isBackupTurnedOff(file: UnitFile): boolean {
+  return parseSystemdBoolean(lastFleetLine(file, 'Backup') ?? '') === false;
+}
+
 /** Returns null if the unit has no `Backup=`, or `Backup=no`. */
 export function readBackupPolicy(file: UnitFile): BackupPolicy | null {
   const calendar = lastFleetLine(file, 'Backup');
-  if (calendar === null || parseSystemdBoolean(calendar) === false) return null;
+  if (calendar === null || isBackupTurnedOff(file)) return null;
   const backupCommand = lastOption(file, fleetSection, 'BackupCommand');
   const restoreCommand = lastOption(file, fleetSection, 'RestoreCommand');
   const otherwise = isSystemdTrue(lastFleetLine(file, 'BackupStop')) ? 'stopped' : 'live';

@@ -1,8 +1,9 @@
 import { hasBackupStorage } from '../data/backup-job.ts';
-import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
+import { currentFactsOf, currentFileOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { checklistCodes } from '../model/cluster-settings.ts';
 import { isPublicAddress } from '../model/firewall.ts';
+import { isBackupTurnedOff } from '../options/backup.ts';
 import { letsEncryptStaging } from '../options/routing.ts';
 import { certificateFinder } from '../routes/proxy-credentials.ts';
 import { findProxyUnit } from '../routes/proxy-unit.ts';
@@ -99,7 +100,8 @@ function missingDataBackups(snapshot: ClusterSnapshot, kind: ClusterKind): Missi
   const covered = new Set(withOption.flatMap((unit) => unitsTiedTo(snapshot, unit)));
   const textOf = (unit: string) => snapshot.files.get(snapshot.units.get(unit)?.hash ?? '') ?? '';
   const isCompose = (unit: string): boolean => textOf(unit).includes('[X-Compose]\n');
-  const declinesBackup = (unit: string): boolean => textOf(unit).includes('\nBackup=no\n');
+  const declinesBackup = (unit: string): boolean =>
+    isBackupTurnedOff(currentFileOf(snapshot, unit));
   // The target of a Compose project is sticky only because its services are.
   const withoutOption = sticky.filter(
     (unit) => !covered.has(unit) && !declinesBackup(unit) && !unit.endsWith('-compose.target'),

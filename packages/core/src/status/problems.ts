@@ -188,7 +188,14 @@ const finders = {
     }),
   'rebalance-failed': ({ snapshot: { rebalance } }) =>
     rebalance?.end?.type === 'failed'
-      ? [{ title: 'The rebalance has failed', why: rebalance.end.reason }]
+      ? [
+          {
+            title: 'The rebalance has failed',
+            why: rebalance.end.reason,
+            remedy:
+              'Correct that, and run "musterctl rebalance". Or clear the failure, which lets rebalance=auto go on: musterctl rebalance stop',
+          },
+        ]
       : [],
   'rollout-stuck': ({ stuckRollouts, snapshot: { projects } }) =>
     stuckRollouts.map(({ project, number, why, since = null, stuckAt }) => ({
