@@ -195,7 +195,7 @@ function describeChange(
     ...line(
       'Pointing to the local machine',
       local,
-      'A database from "new --with" has its own URL, which wins. Change any other address.',
+      '"new --with" overrides only DATABASE_URL and REDIS_URL. Change any other address with "musterctl env set".',
     ),
   ];
 }

@@ -112,7 +112,7 @@ function engineWarnings({ engines }: PackageJson): string[] {
 function programWarnings(command: string, { devDependencies }: PackageJson): string[] {
   return command.split(/[\s;&|]+/).flatMap((word) => {
     if (/^(?:npm|npx|yarn|pnpm|bun)$/.test(word))
-      return `Debian's nodejs has no ${word}. Install it on each machine, or call the program itself in ExecStart=.`;
+      return `Debian's nodejs has no ${word}. Install it on each machine, or call the program itself: ExecStart=sh -c 'PROGRAM ARGUMENTS' finds it in node_modules/.bin.`;
     if (/^PORT=\d/.test(word))
       return `Remove ${word} from ExecStart=, because each instance gets its own $PORT.`;
     if (Object.hasOwn(devDependencies ?? {}, word))

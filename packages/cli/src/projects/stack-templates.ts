@@ -11,6 +11,16 @@ export const databaseNames = ['postgres', 'redis'] as const;
 export type DatabaseName = (typeof databaseNames)[number];
 const unitSuffixes: Record<DatabaseName, string> = { postgres: 'db', redis: 'redis' };
 
+/** The Debian packages of stacks and databases. Others need none, or explain theirs in a note. */
+const debianPackages: Readonly<Record<string, string>> = {
+  static: 'caddy',
+  node: 'nodejs',
+  nextjs: 'nodejs',
+  php: 'php-fpm,caddy',
+  postgres: 'postgresql',
+  redis: 'redis-server',
+};
+
 /**
  * A template has `{{name}}` for a value. The lines from `{{#name}}` to `{{/name}}` are kept only if
  * the value is set, and those after `{{^name}}` only if it is not.
@@ -33,6 +43,8 @@ export interface StackTemplate {
   readonly ignore: string | undefined;
   /** The steps that the user has to take before the first deploy, one on each line. */
   readonly notes: string;
+  /** The value for `setup --install`, which may be empty. */
+  readonly packages: string;
 }
 
 /** Returns the files of a stack, of its databases and of its migration. */
@@ -53,6 +65,9 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
     units: new Map(files.filter(([path]) => path.startsWith('units/'))),
     ignore: new Map(files).get('.musterignore'),
     notes: files.flatMap(([path, text]) => (path === 'NOTES.txt' ? text : [])).join(''),
+    packages: [request.stack, ...request.databases]
+      .flatMap((name) => debianPackages[name] ?? [])
+      .join(','),
   };
 }
 

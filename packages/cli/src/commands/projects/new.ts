@@ -62,6 +62,7 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
       const template = fillStackTemplate({ stack, project, host, databases, values });
       const { written, steps } = writeTemplate(template);
       steps.push(...new Set(warnings.map((warning) => `Warning: ${warning}`)));
+      const install = template.packages && ` --install ${template.packages}`;
       terminal.print(
         [
           `Wrote the project ${project} for https://${host}/:`,
@@ -69,7 +70,9 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
           '',
           'Check these, and then run "musterctl apply units":',
           ...[...template.notes.trimEnd().split('\n'), ...steps].map((step) => `- ${step}`),
-          `- Unless "musterctl setup" has made it, the cluster needs a proxy: see ${manualPage('docs/guides/https.md')}`,
+          '',
+          `If the cluster is not set up for it yet: musterctl setup HOST...${install}`,
+          `A cluster that was made by hand also needs a proxy: see ${manualPage('docs/guides/https.md')}`,
         ].join('\n'),
       );
     });
