@@ -171,10 +171,15 @@ export abstract class DataProcedure<Step extends string> {
     await this.host.save({ hasStartFailed: true });
   }
 
-  /** Returns the value for `fingerprints`. */
+  /** Returns the value for `fingerprints`. If they cannot be taken, only the way back is lost. */
   protected async takeFingerprints(directories: readonly string[]): Promise<string[] | undefined> {
     if (this.state.original === undefined) return undefined;
-    return linesOf(await (await this.machine(this.state.to)).run('fingerprint', directories));
+
+    const target = await this.machine(this.state.to);
+    return target.run('fingerprint', directories).then(linesOf, (error: unknown) => {
+      if (error instanceof ContactLostError || !(error instanceof CommandFailedError)) throw error;
+      return undefined;
+    });
   }
 
   /**

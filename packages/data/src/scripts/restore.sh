@@ -273,7 +273,7 @@ step_put_back() {
     identity=${line%% *}
     path=${line#* }
     if [[ $identity == none ]]; then
-      clear_path "$path"
+      [[ -L $path ]] || clear_path "$path"
     else
       original=$(find_original "$identity" "$path")
       [[ $original != "$path" ]] || continue

@@ -189,6 +189,12 @@ describe('restore', () => {
     expect(read(`${db}/file`)).toBe('new');
   });
 
+  test("leaves a user's link alone when it puts the old data back", () => {
+    fs.symlinkSync('/mnt/db', join(root, db));
+    restore('put-back', ...lines(restore('identify', 'db.service', db)));
+    expect(fs.readlinkSync(join(root, db))).toBe('/mnt/db');
+  });
+
   test('finds no old data in an empty directory, or of a unit that waits for its data', () => {
     fs.mkdirSync(join(root, db));
     expect(restore('identify', 'db.service', db)).toBe(`none ${db}\nnone ${privateDb}\n`);
