@@ -13,7 +13,7 @@ type Target = LockedMachine<DataRestoreStep>;
 const maxDamagedFiles = 30;
 
 const hasData = (identities: readonly string[]): boolean =>
-  identities.some((line) => !line.startsWith('none '));
+  identities.some((line) => line.split(' ')[0] !== 'none');
 
 /**
  * Restores the data of a unit and of those that share its machine. Nothing stops before the data
