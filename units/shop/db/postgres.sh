@@ -110,6 +110,7 @@ dump() {
 # A dump loads with an empty search_path, so a function that names another one without its schema
 # fails in a generated column or an index. Since version 17, CREATE INDEX even ignores the session's
 # path. So the functions have a path of their own during the load, and lose it again at the end.
+# It begins with the function's own schema, because a schema for each tenant repeats the same names.
 adapt_dump() {
   perl /dev/fd/3 "$@" 3<<'PERL'
 use strict;
@@ -119,15 +120,18 @@ my $last_comment = $owner ? 'database dump complete' : 'database cluster dump co
 my $name = qr/("[^"]*")+|\w+/;
 my ($statement, $quote, $is_complete, $has_tables, $has_paths) = ('', '');
 
-my $set_paths = q{DO $$ DECLARE each oid; BEGIN
-  PERFORM set_config('search_path', concat_ws(', ',
+my $set_paths = q{DO $$ DECLARE each record; others text; BEGIN
+  others = concat_ws(', ',
     (SELECT nullif(reset_val, '') FROM pg_settings WHERE name = 'search_path'),
     (SELECT string_agg(quote_ident(nspname), ', ' ORDER BY oid) FROM pg_namespace WHERE nspname !~ '^pg_'),
-    'only_during_load'), true);
-  FOR each IN SELECT p.oid FROM pg_proc p JOIN pg_language l ON l.oid = prolang
+    'only_during_load');
+  FOR each IN SELECT p.oid, pronamespace FROM pg_proc p JOIN pg_language l ON l.oid = prolang
     WHERE p.oid >= 16384 AND prokind = 'f' AND lanname NOT IN ('c', 'internal')
     AND coalesce(proconfig::text, '') !~ 'search_path='
-  LOOP EXECUTE format('ALTER FUNCTION %s SET search_path FROM CURRENT', each::regprocedure); END LOOP;
+  LOOP
+    PERFORM set_config('search_path', concat_ws(', ', each.pronamespace::regnamespace, others), true);
+    EXECUTE format('ALTER FUNCTION %s SET search_path FROM CURRENT', each.oid::regprocedure);
+  END LOOP;
 END $$;};
 
 # The dump's event triggers must not see this.
@@ -155,7 +159,9 @@ sub for_import {
   return '' if /^ALTER .* OWNER TO $name;\s*\z/s;
   # The new database has nothing to drop, and an extension brings its own comment.
   return '' if /^(DROP |CREATE SCHEMA "?public"?;|COMMENT ON EXTENSION )/;
-  return '' if /^ALTER TABLE .* DROP (DEFAULT|CONSTRAINT (IF EXISTS )?$name);\s*\z/s;
+  return '' if /^ALTER (TABLE|DOMAIN) .* DROP (DEFAULT|CONSTRAINT (IF EXISTS )?$name);\s*\z/s;
+  # --clean also removes large objects, and replaces some views with a stub before it drops them.
+  return '' if /^(SELECT pg_catalog.lo_unlink|CREATE OR REPLACE VIEW .* AS\nSELECT\n)/;
   # Older versions do not know these.
   return '' if /^(SET transaction_timeout |\\(un)?restrict |SELECT \* FROM pg_catalog.pg_restore_)/;
 
@@ -188,6 +194,12 @@ sub copy_rows {
 
 print qq{SET ROLE "$owner";\n} if $owner;
 while (<STDIN>) {
+  # Windows and "docker exec -t" change all line ends, even those in quoted text.
+  if ($. == 1) {
+    s/^\xEF\xBB\xBF//;
+    binmode STDIN, ':crlf' if /\r$/;
+  }
+
   if ($statement eq '' && /^(--|\s*$)/) {
     $is_complete = 1 if /^-- PostgreSQL $last_comment/;
     next;
@@ -207,6 +219,9 @@ while (<STDIN>) {
     copy_rows();
   } elsif ($owner) {
     print for_import();
+  } elsif (/^\\connect /) {
+    # The settings of this database must not restrict the load.
+    print $_, "SET ROLE NONE; SET default_transaction_read_only = off;\n";
   } elsif ($_ ne "CREATE ROLE postgres;\n") {
     print;
   }
@@ -322,8 +337,8 @@ import() {
   local start tables former
   [[ ! -t 0 && $* =~ ^(--replace)?$ ]] || fail 'usage: import [--replace] <DUMP'
   LC_ALL=C read -r -N 5 start || true
-  [[ $start == PGDMP || $start == --* ]] ||
-    fail 'The input is no plain or custom dump of pg_dump. If it is compressed, unpack it first.'
+  [[ $start == PGDMP || $start == --* || $start == $'\xEF\xBB\xBF--' ]] ||
+    fail 'The input is no plain or custom dump of pg_dump. If it is compressed, unpack it first. Convert UTF-16 to UTF-8.'
 
   exec 9<"$DATA/PG_VERSION"
   flock -n 9 || fail 'Another import is running.'

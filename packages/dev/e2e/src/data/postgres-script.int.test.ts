@@ -87,9 +87,27 @@ COMMENT ON TABLE lines IS '${lookalikes}';
 INSERT INTO people (name) VALUES ('Zoë');
 INSERT INTO lines SELECT DISTINCT regexp_split_to_table('${lookalikes}', '\n');
 CREATE MATERIALIZED VIEW names AS SELECT plain(name) FROM people;
-GRANT SELECT ON people TO other;`;
+CREATE TABLE kinds (id int PRIMARY KEY, name text);
+CREATE VIEW by_key AS SELECT name FROM kinds GROUP BY id;
+SELECT FROM lo_from_bytea(4242, 'file');
+GRANT SELECT ON people TO other;
+CREATE SCHEMA tenant;
+CREATE FUNCTION tenant.plain(text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT upper($1)';
+SET search_path = tenant, public;
+CREATE FUNCTION label(text) RETURNS text LANGUAGE sql IMMUTABLE AS 'SELECT plain($1)';
+CREATE TABLE items (name text, label text GENERATED ALWAYS AS (label(name)) STORED);
+INSERT INTO items VALUES ('tea');
+RESET ROLE;
+CREATE DATABASE frozen OWNER app;
+\\connect frozen
+SET ROLE app;
+CREATE TABLE notes ();
+RESET ROLE;
+ALTER DATABASE frozen SET role = app;
+ALTER DATABASE frozen SET default_transaction_read_only = on;`;
 
-const contents = `SET ROLE app; TABLE people; TABLE names; TABLE lines;
+const contents = `SET ROLE app; TABLE people; TABLE names; TABLE lines; TABLE tenant.items;
+SELECT lo_get(4242), pg_get_viewdef('by_key');
 SELECT own(), obj_description('lines'::regclass), last_value FROM people_id_seq;
 SELECT proname, proconfig FROM pg_proc WHERE proname IN ('plain', 'own', 'll_to_earth') ORDER BY 1;
 SELECT conname FROM pg_constraint WHERE conrelid = 'lines'::regclass ORDER BY 1;
@@ -180,6 +198,12 @@ describe('import', () => {
     '--quote-all-identifiers',
   ])('[nightly] takes a dump with %s', (options) => {
     expect(replace(pgDump(...options.split(' '))).output).toMatch(/^The dump is imported/);
+    expect(sql('target', contents)).toBe(expected);
+  });
+
+  test('[nightly] takes a dump with a byte order mark and CRLF line ends', () => {
+    const dump = `\uFEFF${pgDump().toString().replaceAll('\n', '\r\n')}`;
+    expect(replace(dump).output).toMatch(/^The dump is imported/);
     expect(sql('target', contents)).toBe(expected);
   });
 
