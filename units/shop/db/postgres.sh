@@ -119,6 +119,7 @@ my ($owner) = @ARGV;
 my $last_comment = $owner ? 'database dump complete' : 'database cluster dump complete';
 my $name = qr/("[^"]*")+|\w+/;
 my ($statement, $quote, $is_complete, $has_tables, $has_paths) = ('', '');
+my @postponed;
 
 my $set_paths = q{DO $$ DECLARE each record; others text; BEGIN
   others = concat_ws(', ',
@@ -134,7 +135,7 @@ my $set_paths = q{DO $$ DECLARE each record; others text; BEGIN
   END LOOP;
 END $$;};
 
-# The dump's event triggers must not see this.
+# The dump's event triggers must not see this, so those that fire on replicas are enabled after it.
 my $reset_paths = q{SET session_replication_role = replica; DO $$ DECLARE each oid; BEGIN
   FOR each IN SELECT oid FROM pg_proc WHERE proconfig::text ~ 'only_during_load'
   LOOP EXECUTE format('ALTER FUNCTION %s RESET search_path', each::regprocedure); END LOOP;
@@ -146,6 +147,7 @@ sub as_superuser {
 
 sub finish_database {
   print as_superuser("ANALYZE; $reset_paths") if $has_tables;
+  print splice @postponed;
   $has_tables = $has_paths = 0;
 }
 
@@ -219,6 +221,8 @@ while (<STDIN>) {
     copy_rows();
   } elsif ($owner) {
     print for_import();
+  } elsif (/^ALTER EVENT TRIGGER $name ENABLE (ALWAYS|REPLICA);/) {
+    push @postponed, $_;
   } elsif (/^\\connect /) {
     # The settings of this database must not restrict the load.
     print $_, "SET ROLE NONE; SET default_transaction_read_only = off;\n";

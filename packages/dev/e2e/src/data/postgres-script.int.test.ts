@@ -102,7 +102,10 @@ CREATE DATABASE frozen OWNER app;
 \\connect frozen
 SET ROLE app;
 CREATE TABLE notes ();
+CREATE FUNCTION refuse() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN RAISE ''no DDL''; END';
 RESET ROLE;
+CREATE EVENT TRIGGER no_ddl ON ddl_command_start EXECUTE FUNCTION refuse();
+ALTER EVENT TRIGGER no_ddl ENABLE ALWAYS;
 ALTER DATABASE frozen SET role = app;
 ALTER DATABASE frozen SET default_transaction_read_only = on;`;
 
@@ -142,6 +145,7 @@ test('a restore loads functions that rely on search_path, and changes nothing', 
   await start('restored');
   expect(expected).toContain('1|Zoë|Zoe');
   expect(sql('restored', contents)).toBe(expected);
+  expect(sql('restored', '\\connect frozen\nSELECT evtenabled FROM pg_event_trigger')).toBe('A');
 });
 
 describe('check', () => {
