@@ -358,7 +358,7 @@ import() {
   print_as_sql "$start" | adapt_dump "$PGUSER" | query -d "$INCOMING" >/dev/null ||
     fail 'The import has failed, and the database is unchanged.'
 
-  former=${PGDATABASE::40}_before_$(date -u +%Y%m%d_%H%M%S)
+  former=${PGDATABASE::36}_before_$(date -u +%Y%m%d_%H%M%S_%3N)
   switch_to_incoming "$former"
   echo "The dump is imported. The former database stays until you run: admin -c 'DROP DATABASE \"$former\"'"
 }
