@@ -64,7 +64,11 @@ async function expectRunning(unit: string, machine: number, note: string): Promi
 /** Runs `work` while a machine has these files in /srv. */
 async function withFiles<T>(machine: number, names: string, work: () => Promise<T>): Promise<T> {
   await lab.sh(machine, `cd /srv && touch ${names}`);
-  return work().finally(() => lab.sh(machine, `cd /srv && rm ${names}`));
+  try {
+    return await work();
+  } finally {
+    await lab.sh(machine, `cd /srv && rm ${names}`);
+  }
 }
 
 beforeAll(async () => {
