@@ -302,9 +302,13 @@ final_tags() {
 
 # Append-only storage refuses this, which makes no backup worse. restic 0.18 then ends with status 0.
 forget_or_warn() {
-  if watched "$PATIENCE" forget -q "$@" && ! grep -q '^unable to remove' "$WORK/errors"; then
+  local status=0
+  watched "$PATIENCE" forget -q "$@" || status=$?
+  if ! grep -qiE '^unable to remove|403 Forbidden|Access ?Denied' "$WORK/errors"; then
+    ((status == 0)) || fail "restic forget has failed: $(last_reason)"
     return 0
   fi
+
   echo 'warning: old snapshots cannot be removed, which is normal only for append-only storage'
   return 1
 }
