@@ -15,6 +15,7 @@ export type {
   DataOperationHost,
   DataScript,
   DataSteps,
+  FailedStart,
   StoredUnitFile,
 } from './operations/host.ts';
 export { DataMove } from './operations/move.ts';

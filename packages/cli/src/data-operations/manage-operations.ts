@@ -90,7 +90,7 @@ export async function undoRestore(
   if (restore?.canUndo === true) {
     const home = escapeControls(nameOf(restore.oldDataOn ?? ''));
     terminal.printError(
-      `Its present data are set aside, with all that ${unit} has written since its restore.`,
+      `This will set aside all that ${unit} has written since its restore ${ageText(restore.at, Date.now())} ago.`,
     );
     await confirm(terminal, options, `Stop ${unit}, and return to its old data on ${home}?`);
   }

@@ -1,5 +1,6 @@
 import { conditionOf, currentFactsOf, reportedUnitProgress } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
+import type { FailedStart } from '@muster/data';
 import { awaitCondition } from './leader-cluster.ts';
 import type { OperationTask } from './leader-cluster.ts';
 
@@ -22,10 +23,11 @@ export async function awaitStart(
   task: OperationTask,
   units: readonly string[],
   assertPresent: () => void,
-): Promise<{ unit: string; why: string } | null> {
+): Promise<FailedStart | null> {
   const { timeoutMs = Infinity } = task.operation.record;
   const unchanged = new Map<string, Observation & { readonly since: number }>();
-  let failed: { unit: string; why: string } | null = null;
+  const proven = new Set<string>();
+  let failed: FailedStart | null = null;
 
   await awaitCondition(task, (waitedMs) => {
     assertPresent();
@@ -34,14 +36,22 @@ export async function awaitStart(
 
     for (const unit of units) {
       const seen = observe(snapshot, unit);
-      if (seen === null) continue;
       const last = unchanged.get(unit);
+      if (seen === null) {
+        if (!snapshot.units.has(unit) || proven.has(unit)) continue;
+        failed = { unit, why: 'it was stopped meanwhile', isStopped: true };
+        return null;
+      }
+
       const since = last?.state === seen.state && last.run === seen.run ? last.since : waitedMs;
       unchanged.set(unit, { ...seen, since });
 
       const { minReadyMs } = currentFactsOf(snapshot, unit).requirements.availability;
       const lastedMs = waitedMs - since;
-      if (seen.state === 'up' && lastedMs >= minReadyMs) continue;
+      if (seen.state === 'up' && lastedMs >= minReadyMs) {
+        proven.add(unit);
+        continue;
+      }
 
       const isStuck = seen.state === 'standing' && lastedMs >= maxStandstillMs;
       const isLate = seen.state !== 'up' && waitedMs >= timeoutMs;

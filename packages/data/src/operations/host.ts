@@ -24,6 +24,14 @@ export class LockRefusedError extends CommandFailedError {}
 /** The units have their new data, but one of them has not come up. */
 export class StartFailedError extends CommandFailedError {}
 
+/** A unit that has not come up with its new data. */
+export interface FailedStart {
+  readonly unit: string;
+  readonly why: string;
+  /** A user has stopped it, so the operation must not start it again, with whichever data. */
+  readonly isStopped?: true;
+}
+
 export interface CopyOptions {
   /** Whether the units still write to the directory, so that the copy may be incomplete. */
   readonly isLive: boolean;
@@ -98,7 +106,7 @@ export interface DataOperationHost {
    * Waits until the launched units have stayed up, and else returns one that has failed. musterctl
    * lacks this, because it waits for the units after the operation.
    */
-  awaitStart?(units: readonly string[]): Promise<{ unit: string; why: string } | null>;
+  awaitStart?(units: readonly string[]): Promise<FailedStart | null>;
   hostnameOf(machine: string): string;
   say(line: string): Promise<void>;
   /** Reports how much the current copy or download has transferred. */

@@ -88,7 +88,7 @@ export class DataMove extends DataProcedure<DataMoveStep> {
       await this.keepLaunched();
       await this.addToError(`${unit} stays on ${target}, because ${messageOf(obstacle)}.`);
       await this.addToError(
-        `To take it back with its data: ${dataOperationCommand(this.state, source)}`,
+        `Once ${source} runs and is not cordoned, take it back with its data: ${dataOperationCommand(this.state, source)}`,
       );
       if (hasBegun) await this.orWarn('the old data may keep their names', () => this.#retire());
       return true;

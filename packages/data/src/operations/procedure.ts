@@ -1,4 +1,10 @@
-import { CommandFailedError, escapeControls, isTriggerUnit, messageOf } from '@muster/core';
+import {
+  CommandFailedError,
+  dataOperationCommand,
+  escapeControls,
+  isTriggerUnit,
+  messageOf,
+} from '@muster/core';
 import type { DataOperationState, DesiredState } from '@muster/core';
 import { ContactLostError, StartFailedError } from './host.ts';
 import type { DataOperationHost, DataSteps } from './host.ts';
@@ -9,6 +15,8 @@ const maxAttempts = 5;
 
 /** The steps of start-check.sh, which both scripts have. */
 type SharedStep = 'fingerprint' | 'log';
+
+class StoppedByUserError extends CommandFailedError {}
 
 export const linesOf = (output: string): string[] => output.match(/.+/g) ?? [];
 
@@ -60,7 +68,8 @@ export abstract class DataProcedure<Step extends string> {
       });
     } catch (failure) {
       await this.host.save({ error: messageOf(failure) });
-      if (await this.revert(failure)) await this.host.save({ phase: 'over' });
+      if (failure instanceof StoppedByUserError) await this.#leaveToUser();
+      else if (await this.revert(failure)) await this.host.save({ phase: 'over' });
 
       const { error = messageOf(failure) } = this.state;
       throw error === messageOf(failure) ? failure : new CommandFailedError(error);
@@ -155,14 +164,16 @@ export abstract class DataProcedure<Step extends string> {
     // The start may take long, or need a unit whose data another operation brings to this machine.
     this.unlock();
     const failed = this.state.skipsStartCheck ? null : await host.awaitStart?.(services);
-    if (failed) {
-      const headline = `${failed.unit} has not come up on ${host.hostnameOf(machine)}: ${failed.why}`;
-      const log = await this.#readLog(failed.unit, machine, launchedAt).catch(() => []);
-      throw new StartFailedError([headline, ...log.map((line) => `  ${line}`)].join('\n'));
+    if (!failed || failed.isStopped) {
+      const timers = this.state.launched.filter((unit) => !services.includes(unit));
+      await this.writeState(timers, 'launched');
     }
+    if (!failed) return;
 
-    const timers = this.state.launched.filter((unit) => !services.includes(unit));
-    await this.writeState(timers, 'launched');
+    const headline = `${failed.unit} has not come up on ${host.hostnameOf(machine)}: ${failed.why}`;
+    const log = await this.#readLog(failed.unit, machine, launchedAt).catch(() => []);
+    const message = [headline, ...log.map((line) => `  ${line}`)].join('\n');
+    throw failed.isStopped ? new StoppedByUserError(message) : new StartFailedError(message);
   }
 
   /** Leaves the units launched after a failed start, so that a repair needs no further command. */
@@ -249,6 +260,17 @@ export abstract class DataProcedure<Step extends string> {
         this.unlock();
       }
     }
+  }
+
+  async #leaveToUser(): Promise<void> {
+    const { unit, from, original, isUndo } = this.state;
+    if (from !== undefined) {
+      const command = dataOperationCommand(this.state, this.host.hostnameOf(from));
+      await this.addToError(`To take it back with its data: ${command}`);
+    } else if (original !== undefined && !isUndo)
+      await this.addToError(`To return to the old data: musterctl data undo ${unit}`);
+
+    await this.host.save({ phase: 'over', hasStartFailed: true });
   }
 
   #launchedServices(): string[] {

@@ -1,4 +1,4 @@
-import { CommandFailedError, escapeControls, messageOf } from '@muster/core';
+import { CommandFailedError, escapeControls, messageOf, publicStatePath } from '@muster/core';
 import type { OriginalData } from '@muster/core';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import type { DataRestoreStep } from '../scripts/restore-script.ts';
@@ -58,7 +58,10 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     const { phase, isUndo, wayBack } = this.state;
     const hasFailedToStart = failure instanceof StartFailedError;
     if (isUndo) {
-      if (hasFailedToStart) await this.keepLaunched();
+      if (hasFailedToStart) {
+        await this.keepLaunched();
+        await this.addToError(`${this.state.unit} has its old data again.`);
+      }
       return phase === 'copying' || hasFailedToStart;
     }
 
@@ -84,12 +87,27 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
 
     if (wayBack === undefined) {
       const plan = await this.#planWayBack(original);
+      this.#assertSameDirectories(original, plan);
       await this.beginSwitch(this.#desiredStates(plan));
       await this.host.save({ phase: 'reverting', wayBack: 'begun' });
     }
     await this.#goBack(original);
     await this.#leaveTarget(original);
     await this.finishStart(original.machine);
+  }
+
+  /** A directory that has left the backup since the restore may belong to a unit that runs on. */
+  #assertSameDirectories(
+    { identities = [] }: OriginalData,
+    { directories }: DataRestorePlanBody,
+  ): void {
+    const { unit, paths } = this.state;
+    const renamed = [...paths, ...identities.map((line) => line.slice(line.indexOf(' ') + 1))];
+    const foreign = renamed.map(publicStatePath).find((path) => !directories.includes(path));
+    if (foreign !== undefined)
+      throw new CommandFailedError(
+        `${foreign} no longer belongs to the backup of ${unit}: apply the unit files from the time of the restore first`,
+      );
   }
 
   /** Decides whether a failed restore goes back by itself. If not, the error says why. */
@@ -140,6 +158,8 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     if (identities !== undefined) await home.run('assert-kept', identities);
     else if (!hasData(await this.#identify(home, plan)))
       throw new CommandFailedError(`${home.hostname} has no data of ${this.state.unit}`);
+    else if (machine !== this.state.to && (await this.#isGuarded(home)))
+      throw new CommandFailedError(`an earlier restore on ${home.hostname} is incomplete`);
     return plan;
   }
 
@@ -163,6 +183,8 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
 
     await home.run('release', this.#services());
     const { launched } = this.state;
+    if (!launched.includes(this.state.unit))
+      await host.say(`${this.state.unit} was not launched, and stays so.`);
     if (launched.length > 0) await host.say(`Starting ${launched.join(', ')}`);
     await this.launchServices();
   }
@@ -199,6 +221,10 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     const plan = await this.#plan();
     if (plan.directories.join() !== first.directories.join())
       throw new CommandFailedError('the directories have changed meanwhile: try again');
+
+    const { phase, to, original } = this.state;
+    if (phase === 'copying' && original?.machine === to && (await this.#isGuarded(target)))
+      await host.save({ original: undefined });
 
     await this.countAttempt();
     await this.beginSwitch(this.#desiredStates(plan));
@@ -276,6 +302,11 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     await this.host.save({
       original: hasData(identities) ? { machine: to, identities, markers } : undefined,
     });
+  }
+
+  /** A restore that was ended by force leaves its guard, beside data that may be half loaded. */
+  async #isGuarded(machine: Target): Promise<boolean> {
+    return (await machine.run('is-guarded', [this.state.unit])) !== '';
   }
 
   async #identify(machine: Target, { directories }: DataRestorePlanBody): Promise<string[]> {

@@ -26,6 +26,7 @@ export const dataRestoreSteps = [
   'sync',
   'release',
   'discard',
+  'is-guarded',
   'identify',
   'assert-kept',
   'put-back',

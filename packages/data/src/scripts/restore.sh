@@ -243,12 +243,35 @@ step_discard() {
   done
 }
 
+# Whether a directory that had data at the unit's last start has none now.
+has_lost_directory() {
+  local marker=$MARKER_DIRECTORY/$1 directory private
+  [[ -e $marker ]] || return 1
+  while read -r _ directory; do
+    private=$(private_path "$directory")
+    if [[ $(identity_of "$directory") == none && $(identity_of "$private") == none ]]; then
+      return 0
+    fi
+  done <"$marker"
+  return 1
+}
+
+step_is_guarded() {
+  local unit=$1
+  if [[ -e $(guard_file "$unit") ]]; then
+    echo yes
+  fi
+}
+
 # Takes the unit before the directories. Prints "IDENTITY PATH" for both paths of each directory.
 step_identify() {
   local unit=$1 directory path identity
   shift
   # A unit that waits for its data may have an empty image.
-  [[ ! -e $MARKER_DIRECTORY/$unit.waiting ]] || return 0
+  if [[ -e $MARKER_DIRECTORY/$unit.waiting ]] || has_lost_directory "$unit"; then
+    return 0
+  fi
+
   for directory in "$@"; do
     for path in "$(public_path "$directory")" "$(private_path "$directory")"; do
       identity=$(identity_of "$path")
@@ -299,6 +322,7 @@ case $STEP in
   sync) sync ;;
   release) exclusively step_release "$@" ;;
   discard) exclusively step_discard "$@" ;;
+  is-guarded) step_is_guarded "$@" ;;
   identify) exclusively step_identify "$@" ;;
   assert-kept) exclusively step_assert_kept "$@" ;;
   put-back) exclusively step_put_back "$@" ;;

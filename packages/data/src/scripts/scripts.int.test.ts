@@ -195,6 +195,15 @@ describe('restore', () => {
     expect(fs.readlinkSync(join(root, db))).toBe('/mnt/db');
   });
 
+  test("finds no old data if one of the unit's directories has lost its own", () => {
+    write('/var/lib/follower/file', 'data');
+    write('/var/lib/.muster-started/db.service', `1 ${db}\n2 /var/lib/follower\n`);
+    expect(restore('identify', 'db.service', db, '/var/lib/follower')).toBe('');
+
+    write(`${privateDb}/file`, 'data');
+    expect(restore('identify', 'db.service', db, '/var/lib/follower')).toMatch(/^\d/m);
+  });
+
   test('finds no old data in an empty directory, or of a unit that waits for its data', () => {
     fs.mkdirSync(join(root, db));
     expect(restore('identify', 'db.service', db)).toBe(`none ${db}\nnone ${privateDb}\n`);
@@ -354,6 +363,12 @@ describe('backup', () => {
     expect(output).toMatch(/warning: .*append-only.*is backed up/s);
     expect(read('/run/calls')).not.toContain('--prune');
     expect(list(record)).toEqual(['backed-up', 'location', 'tags', 'verified-week']);
+  });
+
+  test('any other failure to expire snapshots fails the job', () => {
+    expect(() =>
+      backUpWith(`[[ $1 != forget ]] || { echo 'Fatal: no space' >&2; exit 1; }`),
+    ).toThrow('restic forget has failed');
   });
 
   describe('with BackupCommand=', () => {

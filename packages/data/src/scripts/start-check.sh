@@ -21,8 +21,16 @@ list_files() {
 
 # Prints what a unit's programs have last logged. A crash loop repeats its lines, so each counts once.
 print_last_log_lines() {
-  local unit=$1 seconds=$2
-  journalctl --quiet --output=cat --lines=100 --since="-${seconds}s" "_SYSTEMD_UNIT=$unit" |
+  local unit=$1 seconds=$2 container
+  local -a query=(--quiet --output=cat --lines=100 --since="-${seconds}s" "_SYSTEMD_UNIT=$unit")
+
+  # podman logs so many events for each restart that they would hide the container's own lines.
+  container=$(journalctl "${query[@]}" --output-fields=CONTAINER_NAME | grep . | tail -n 1) || true
+  if [[ -n $container ]]; then
+    query+=("CONTAINER_NAME=$container")
+  fi
+
+  journalctl "${query[@]}" |
     awk '!seen[$0]++ { print substr($0, 1, 300) }' |
     tail -n 10
 }

@@ -147,10 +147,36 @@ describe('[nightly]', () => {
     await expectRunning('db', 1, 'saved');
   });
 
+  test('an undo is refused once the unit has another directory', async () => {
+    await lab.sh(1, "sed -i 's/^StateDirectory=%p/StateDirectory=other/' /srv/img/img.service");
+    await ctl('data restore --yes img');
+    await ctl('apply --yes --force --project img img');
+    expect(await failure('data undo --yes img')).toContain('/var/lib/img no longer belongs');
+  });
+
   test('an undo stops nothing if the old data have been removed', async () => {
     const before = await cluster.running(['db.service']);
     await lab.sh(1, 'rm -r /var/lib/db.replaced-*');
     expect(await failure('data undo --yes db')).toContain('the old data of /var/lib/db are gone');
     expect(await cluster.running(['db.service'])).toEqual(before);
+  });
+
+  test('a stop during the start ends a restore as failed, and the unit stays stopped', async () => {
+    await lab.sh(1, "sed -i 's/^Sticky=yes/&\\nMinReadySec=20/' /srv/db/db.service");
+    await ctl('apply --yes --project db db');
+    const said = failure('data restore --yes db');
+    await untilText(() => ctl('data status'), /db.service is not up yet/);
+    await ctl('stop db');
+    expect(await said).toContain('To return to the old data: musterctl data undo db.service');
+    expect(await lab.sh(1, 'systemctl is-active db || true')).toBe('inactive');
+  });
+
+  test('the half-loaded data of a restore that was ended by force are no old data', async () => {
+    await lab.sh(1, 'rm -r /var/lib/db');
+    await withFiles(1, 'refuse', async () => {
+      expect(await failure('data restore --yes db')).toContain('the units stay stopped');
+      await ctl('data cancel --force db');
+      expect(await failure('data restore --yes db')).toContain('the units stay stopped');
+    });
   });
 });

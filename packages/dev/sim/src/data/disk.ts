@@ -115,6 +115,7 @@ export class Disk {
       'mark-started': () => '',
       sync: () => (this.#isDumpUnsynced = false),
       discard: () => (this.#downloaded = null),
+      'is-guarded': () => '',
       identify: () => `${this.live?.identity ?? 'none'} ${dataPath}`,
       'assert-kept': (lines) => this.#findOriginal(lines),
       'put-back': (lines) => {
