@@ -118,6 +118,7 @@ export const operandCompletionSources: Readonly<
   'data cancel': [[units(isPinned)]],
   'data get': [[units(isPinned)], []],
   'data repair': [[units(isPinned)]],
+  'data undo': [[units(isPinned)]],
   'data backup': [[units(isPinned)]],
   'data restore': [[units(isPinned)]],
   reboot: [[machines]],
