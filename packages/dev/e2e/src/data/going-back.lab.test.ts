@@ -147,13 +147,6 @@ describe('[nightly]', () => {
     await expectRunning('db', 1, 'saved');
   });
 
-  test('an undo is refused once the unit has another directory', async () => {
-    await lab.sh(1, "sed -i 's/^StateDirectory=%p/StateDirectory=other/' /srv/img/img.service");
-    await ctl('data restore --yes img');
-    await ctl('apply --yes --force --project img img');
-    expect(await failure('data undo --yes img')).toContain('/var/lib/img no longer belongs');
-  });
-
   test('an undo stops nothing if the old data have been removed', async () => {
     const before = await cluster.running(['db.service']);
     await lab.sh(1, 'rm -r /var/lib/db.replaced-*');
@@ -171,12 +164,21 @@ describe('[nightly]', () => {
     expect(await lab.sh(1, 'systemctl is-active db || true')).toBe('inactive');
   });
 
+  test('an undo is refused once the unit has another directory', async () => {
+    await lab.sh(1, 'cp -a /var/lib/db /var/lib/other');
+    await lab.sh(1, "sed -i 's/=%p/=other/; /^MinReadySec/d' /srv/db/db.service");
+    await ctl('apply --yes --force --reset --project db db');
+    expect(await failure('data undo --yes db')).toContain('/var/lib/db no longer belongs');
+  });
+
   test('the half-loaded data of a restore that was ended by force are no old data', async () => {
-    await lab.sh(1, 'rm -r /var/lib/db');
+    await deploy('lost', '[X-Fleet]');
+    await ctl('stop lost');
+    await lab.sh(1, 'rm -r /var/lib/lost');
     await withFiles(1, 'refuse', async () => {
-      expect(await failure('data restore --yes db')).toContain('the units stay stopped');
-      await ctl('data cancel --force db');
-      expect(await failure('data restore --yes db')).toContain('the units stay stopped');
+      expect(await failure('data restore --yes lost')).toContain('the units stay stopped');
+      await ctl('data cancel --force lost');
+      expect(await failure('data restore --yes lost')).toContain('the units stay stopped');
     });
   });
 });
