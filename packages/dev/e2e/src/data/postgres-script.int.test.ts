@@ -29,7 +29,7 @@ function inFolder(name: string) {
   return { ...user, cwd: top, env };
 }
 
-function run(name: string, args: string[], input: string | Buffer = '') {
+function run(name: string, args: string[], input: string | Uint8Array = '') {
   const options = { ...inFolder(name), input, encoding: 'utf8' } as const;
   const { status, stdout, stderr } = spawnSync('bash', [script, ...args], options);
   return { status, output: (stdout + stderr).trim() };
@@ -179,7 +179,7 @@ describe('check', () => {
 
 describe('import', () => {
   const databases = () => sql('target', 'SELECT datname FROM pg_database ORDER BY 1');
-  const replace = (dump: string | Buffer) => run('target', ['import', '--replace'], dump);
+  const replace = (dump: string | Uint8Array) => run('target', ['import', '--replace'], dump);
 
   test('asks before it replaces tables, ends open sessions, and keeps the former database', async () => {
     sql('target', `SET ROLE app; CREATE TABLE people AS SELECT 'migrated'`);
