@@ -116,6 +116,19 @@ test("a second import does not replace production's database with the laptop's",
   expect(await change(local)).toMatchObject({ changed: ['DATABASE_URL'] });
 });
 
+test('the first plan names each variable that a generated secret will replace', async () => {
+  await change({ DB_USER: 'me', DB_PASSWORD: 'a' });
+  const warnings = await planWarnings(
+    loads,
+    'EnvironmentFile=/run/credstore/shop-db-url',
+    '[X-Fleet]',
+    'GenerateSecret=shop-db-url DB_USER=app',
+    'GenerateSecret=shop-db-url DB_PASSWORD={random}',
+  );
+  for (const name of ['DB_USER', 'DB_PASSWORD'])
+    expect(warnings).toContain(`${name} from "musterctl env" is not used`);
+});
+
 test("the plan says that Django's key does not come from a variable", async () => {
   await cluster.root.setCredential('shop-secret-key', Buffer.from('a'));
   await change({ SECRET_KEY: 'b' });

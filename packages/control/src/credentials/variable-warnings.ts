@@ -30,8 +30,8 @@ export interface VariableUse {
   readonly defaults: ReadonlySet<string>;
   /** The readers load these secrets afterwards, so their variables override the project's. */
   readonly laterSecrets: ReadonlySet<string>;
-  /** The variable in each secret of `GenerateSecret=`, which a first plan has not stored yet. */
-  readonly generated: ReadonlyMap<string, string>;
+  /** The variables in each secret of `GenerateSecret=`, which a first plan has not stored yet. */
+  readonly generated: readonly { readonly secret: string; readonly variable: string }[];
   /** The secret from which the template for Django takes `SECRET_KEY`. */
   readonly djangoKey: string | undefined;
   readonly hasAutoPort: boolean;
@@ -84,7 +84,7 @@ function variableUseOf(project: string, units: readonly UnitText[]): VariableUse
     laterSecrets: new Set(
       readers.flatMap(({ loaded }) => loaded.slice(loaded.lastIndexOf(secret) + 1)),
     ),
-    generated: new Map(generated.map(([, name = '', variable = '']) => [name, variable])),
+    generated: generated.map(([, name = '', variable = '']) => ({ secret: name, variable })),
     djangoKey: readers
       .filter(() => defaults.includes('DJANGO_PACKAGE'))
       .flatMap(({ text }) => /^LoadCredential=secret-key:(\S+)/m.exec(text)?.[1] ?? [])[0],
@@ -135,7 +135,9 @@ async function overridingSources(
   for (const secret of [...laterSecrets].filter((name) => hasProjectPrefix(project, name))) {
     const stored = await registry.credentials.read(secret);
     const names =
-      stored === null ? [generated.get(secret) ?? []].flat() : variableNamesIn(stored.value);
+      stored === null
+        ? generated.filter((each) => each.secret === secret).map(({ variable }) => variable)
+        : variableNamesIn(stored.value);
     for (const name of names) sources.set(name, `the secret ${secret}`);
   }
   if (djangoKey !== undefined)
