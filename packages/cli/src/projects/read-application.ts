@@ -14,10 +14,14 @@ interface Choices {
   readonly hasPostgres: boolean;
   /** A command for `sh`. */
   readonly migrate: string | undefined;
+  /** The commands of the workers, also for `sh`. */
+  readonly workers: readonly string[];
 }
 
 interface Application {
   readonly values: TemplateValues;
+  /** The `ExecStart=` of each worker. */
+  readonly workers: readonly string[];
   /** The problems that the user has to solve before the first deploy. */
   readonly warnings: readonly string[];
 }
@@ -32,15 +36,20 @@ interface PackageJson {
 export function readApplication(stack: string, choices: Choices): Application {
   if (stack === 'node') return readNode(choices);
   if (stack === 'django') return readDjango(choices);
-  const migrate = stack === 'binary' ? binaryMigration(choices) : choices.migrate;
-  const values = { migrate: migrate && execLine(migrate) };
-  return { values, warnings: stack === 'nextjs' ? engineWarnings(readPackageJson()) : [] };
+
+  const lineOf = (command: string) =>
+    execLine(stack === 'binary' ? withShippedBinary(choices.project, command) : command);
+  return {
+    values: { migrate: choices.migrate && lineOf(choices.migrate) },
+    workers: choices.workers.map(lineOf),
+    warnings: stack === 'nextjs' ? engineWarnings(readPackageJson()) : [],
+  };
 }
 
 /** The template ships `dist/PROJECT` as `server`, so the command has to call it by that name. */
-function binaryMigration({ project, migrate }: Choices): string | undefined {
+function withShippedBinary(project: string, command: string): string {
   const localPaths = [`dist/${project}`, `./dist/${project}`];
-  return migrate?.replace(/[^\s;&|()'"]+/g, (word) =>
+  return command.replace(/[^\s;&|()'"]+/g, (word) =>
     localPaths.includes(word) ? './server' : word,
   );
 }
@@ -71,12 +80,14 @@ function readPackageJson(): PackageJson {
   }
 }
 
-function readNode({ project, migrate }: Choices): Application {
+function readNode({ project, migrate, workers }: Choices): Application {
   const manifest = readPackageJson();
   const start = startCommand(manifest);
   const warnings = [
     ...engineWarnings(manifest),
-    ...[start, migrate].flatMap((command) => (command ? programWarnings(command, manifest) : [])),
+    ...[start, migrate, ...workers].flatMap((command) =>
+      command ? programWarnings(command, manifest) : [],
+    ),
   ];
   if (start === null)
     warnings.push(
@@ -85,7 +96,7 @@ function readNode({ project, migrate }: Choices): Application {
   if (manifest.scripts?.['prestart'] !== undefined)
     warnings.push('The machines do not run "scripts.prestart": build here before each apply.');
   const values = { start: nodeLine(start ?? 'node .'), migrate: migrate && nodeLine(migrate) };
-  return { values, warnings };
+  return { values, workers: workers.map(nodeLine), warnings };
 }
 
 /** Node.js would fail without the .env file, which is not sent. Its variables come from a secret. */
@@ -121,7 +132,7 @@ function programWarnings(command: string, { devDependencies }: PackageJson): str
   });
 }
 
-function readDjango({ hasPostgres, migrate }: Choices): Application {
+function readDjango({ hasPostgres, migrate, workers }: Choices): Application {
   const managed = settingsModuleIn('manage.py');
   const parts = managed?.split('.') ?? [];
   const parents = parts.map((_, index) => parts.slice(0, index + 1));
@@ -136,9 +147,17 @@ function readDjango({ hasPostgres, migrate }: Choices): Application {
     // A job could not reach the SQLite database, which is in the web server's state directory.
     [hasPostgres ? 'migrate' : 'migrateAtStart']: command,
   };
-  const warning =
-    'No manage.py here names a package with wsgi.py. Set DJANGO_PACKAGE and DJANGO_OWN_SETTINGS in the unit files.';
-  return { values, warnings: settings ? [] : [warning] };
+
+  const warnings: string[] = [];
+  if (!settings)
+    warnings.push(
+      'No manage.py here names a package with wsgi.py. Set DJANGO_PACKAGE and DJANGO_OWN_SETTINGS in the unit files.',
+    );
+  if (workers.length > 0 && !hasPostgres)
+    warnings.push(
+      "A worker cannot reach the web server's SQLite database. Use --with postgres, or set DATABASE_URL.",
+    );
+  return { values, workers: workers.map(execLine), warnings };
 }
 
 function settingsModuleIn(path: string): string | undefined {

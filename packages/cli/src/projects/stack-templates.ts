@@ -34,6 +34,8 @@ interface TemplateRequest {
   readonly databases: readonly DatabaseName[];
   /** `migrate` adds the job with that command, and `sticky` makes the web server a single unit. */
   readonly values: TemplateValues;
+  /** The `ExecStart=` of each worker. */
+  readonly workers: readonly string[];
 }
 
 export interface StackTemplate {
@@ -47,20 +49,23 @@ export interface StackTemplate {
   readonly packages: string;
 }
 
-/** Returns the files of a stack, of its databases and of its migration. */
+/** Returns the files of a stack, its databases, its migration and its workers. */
 export function fillStackTemplate(request: TemplateRequest): StackTemplate {
   const values: TemplateValues = { ...request.values, ...connectionValues(request) };
   const folders = [request.stack, ...request.databases.map((name) => `parts/${name}`)];
   const files = folders.flatMap((folder) => fillFolder(folder, { ...request, values }));
-  if (values['migrate']) {
-    const [, web = ''] = files.find(([path]) => /-web@?\.service$/.test(path)) ?? [];
-    const ofWeb = {
-      environment: web.match(/^(?:Environment\w*|LoadCredential|CacheDirectory)=.*/gm)?.join('\n'),
-      files: web.match(/^Files=.*/m)?.[0],
-      django: request.stack === 'django',
-    };
-    files.push(...fillFolder('parts/migrate', { ...request, values: { ...values, ...ofWeb } }));
-  }
+
+  // The migration and the workers run among the web server's files, and with its variables.
+  const [, web = ''] = files.find(([path]) => /-web@?\.service$/.test(path)) ?? [];
+  const shared = {
+    ...values,
+    environment: web.match(/^(?:Environment\w*|LoadCredential|CacheDirectory)=.*/gm)?.join('\n'),
+    files: web.match(/^Files=.*/m)?.[0],
+    django: request.stack === 'django',
+  };
+  if (values['migrate']) files.push(...fillFolder('parts/migrate', { ...request, values: shared }));
+  files.push(...fillWorkers({ ...request, values: shared }));
+
   return {
     units: new Map(files.filter(([path]) => path.startsWith('units/'))),
     ignore: new Map(files).get('.musterignore'),
@@ -69,6 +74,21 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
       .flatMap((name) => debianPackages[name] ?? [])
       .join(','),
   };
+}
+
+/** The first worker is called PROJECT-worker, and the second PROJECT-worker-2. */
+function fillWorkers(request: TemplateRequest): [path: string, text: string][] {
+  return request.workers.flatMap((command, index) => {
+    const files = fillFolder('parts/worker', {
+      ...request,
+      values: { ...request.values, command },
+    });
+    const suffix = index === 0 ? '' : `-${index + 1}`;
+    return files.map(([path, text]): [string, string] => [
+      path.replace(/(?=\.\w+$)/, suffix),
+      text,
+    ]);
+  });
 }
 
 /** Returns the values that connect the application with its variables, databases and migration. */

@@ -86,14 +86,19 @@ test.each(['node', 'nextjs', 'django', 'php', 'binary'])(
   async (stack) => {
     const files = Object.values(built).flat();
     writeFiles(cli().dir, { ...django, ...Object.fromEntries(files.map((name) => [name, 'a'])) });
-    await run(`new ${stack} --project shop --with redis --with postgres --migrate ./migrate`);
+    await run(
+      `new ${stack} --project shop --with redis --with postgres --migrate ./migrate --worker ./work`,
+    );
     const migration = read('units/shop-migrate.service');
     expect(migration.match(/(?<=credstore\/).*/g)).toEqual([
       'shop-env',
       'shop-db-url',
       'shop-redis-url',
     ]);
-    expect(migration).not.toMatch(/undefined|\{\{/);
+    const worker = read('units/shop-worker.service');
+    expect(worker).toContain('\nAfter=shop-db.service shop-redis.service shop-migrate.service\n');
+    expect(worker.match(/^Environment.*/gm)).toEqual(migration.match(/^Environment.*/gm));
+    expect(migration + worker).not.toMatch(/undefined|\{\{/);
     const passed = { status: 0, out: expect.stringMatching(/^\d unit files can be submitted\n$/) };
     expect(await lint('--env staging units')).toMatchObject(passed);
   },
@@ -139,6 +144,28 @@ test('a binary migrates by its local path, with a URL that lib/pq accepts', asyn
   expect(read('units/shop-db.service')).toContain('/app?sslmode=disable\n');
 });
 
+test('each worker gets a unit of its own', async () => {
+  await run('new binary --project shop --worker dist/shop --worker mail');
+  expect(read('units/shop-worker.service')).toContain('\nExecStart=sh -c ./server\n');
+  expect(read('units/shop-worker-2.service')).toContain('\nExecStart=sh -c mail\n');
+});
+
+test('--check sets the path of the health check, which is no specifier', async () => {
+  writeFiles(cli().dir, { 'dist/index.html': '' });
+  await run('new static --project shop --check /caf%c3%a9?a=1');
+  expect(read('units/shop-web@.service')).toContain('\nCheck=/caf%%c3%%a9?a=1\n');
+  expect(await lint('units')).toMatchObject({ status: 0 });
+});
+
+test("the database's secret has its parts, and the variables that the user adds", async () => {
+  writeFiles(cli().dir, { 'dist/shop': '' });
+  await run('new binary --project shop --with postgres --db-variable DSN={password}@{host}');
+  expect(read('units/shop-db.service').match(/(?<=^GenerateSecret=shop-db-url ).*/gm)).toEqual(
+    expect.arrayContaining(['DB_HOST={host}', 'DB_PASSWORD={random}', 'DSN={random}@{host}']),
+  );
+  expect(await lint('units')).toMatchObject({ status: 0 });
+});
+
 test('nothing is overwritten', async () => {
   writeFiles(cli().dir, { '.musterignore': 'mine\n' });
   expect((await run('new node --project shop')).out).toContain('Your .musterignore was kept');
@@ -159,6 +186,11 @@ test.each([
   ['new node --project shop-', 'cannot name the project'],
   ['new node --project shop --with postgres,mysql', 'postgres, redis'],
   ['new node --project shop --migrate=', 'needs a command'],
+  ['new node --project shop --check up', 'percent-encoded path'],
+  ['new node --project shop --db-variable A={host}', 'needs --with postgres'],
+  ['new node --project shop --with postgres --db-variable A={name}', 'NAME=VALUE'],
+  ['new node --project shop --with postgres --db-variable PORT={port}', 'choose another'],
+  ['new static --project shop --worker a', 'runs no program'],
   ['new container --project shop --with postgres', 'use a Compose file'],
   // The folder of the test is named muster-cli-….
   ['new node', 'names that begin with muster-cli-'],

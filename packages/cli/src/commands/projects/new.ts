@@ -23,6 +23,9 @@ interface NewOptions {
   readonly host?: string;
   readonly with?: readonly DatabaseName[];
   readonly migrate?: string;
+  readonly worker?: readonly string[];
+  readonly check?: string;
+  readonly dbVariable?: readonly string[];
   readonly update?: boolean;
 }
 
@@ -47,41 +50,71 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
       'run this shell command once before each new version',
       parseCommand,
     )
+    .option('--worker <command>', 'keep this shell command running; can be repeated', addWorker)
+    .option('--check <path>', 'the path of the health check, if / redirects', parseCheckPath)
+    .option(
+      '--db-variable <name=value>',
+      "add a variable with PostgreSQL's {host}, {port} or {password}; can be repeated",
+      addDatabaseVariable,
+    )
     .option('--update', 'renew the units and scripts in the folder "postgres"')
     .action((stack: string, options: NewOptions) => {
-      if (stack === 'postgres') {
-        terminal.print(writePostgres(options).join('\n'));
-        return;
-      }
-      if (options.update) throw new UsageError('--update is only for "new postgres"');
-      const { project, host } = chooseNames(options);
-      const { with: databases = [], migrate } = options;
-      if (databases.length > 0 || migrate !== undefined) assertTakesDatabase(stack, project);
-      const hasPostgres = databases.includes('postgres');
-      const { values, warnings } = readApplication(stack, { project, hasPostgres, migrate });
-      const template = fillStackTemplate({ stack, project, host, databases, values });
-      const { written, steps } = writeTemplate(template);
-      steps.push(...new Set(warnings.map((warning) => `Warning: ${warning}`)));
-      const install = template.packages && ` --install ${template.packages}`;
-      terminal.print(
-        [
-          `Wrote the project ${project} for https://${host}/:`,
-          ...written.map((path) => `  ${path}`),
-          '',
-          'Check these, and then run "musterctl apply units":',
-          ...[...template.notes.trimEnd().split('\n'), ...steps].map((step) => `- ${step}`),
-          '',
-          `If the cluster is not set up for it yet: musterctl setup HOST...${install}`,
-          `A cluster that was made by hand also needs a proxy: see ${manualPage('docs/guides/https.md')}`,
-        ].join('\n'),
-      );
+      const lines = stack === 'postgres' ? writePostgres(options) : writeStack(stack, options);
+      terminal.print(lines.join('\n'));
     });
 }
 
+function writeStack(stack: string, options: NewOptions): string[] {
+  if (options.update) throw new UsageError('--update is only for "new postgres"');
+  const { project, host } = chooseNames(options);
+  const { with: databases = [], migrate, worker: workers = [], dbVariable = [] } = options;
+  const hasPostgres = databases.includes('postgres');
+  if (databases.length + workers.length > 0 || migrate !== undefined)
+    assertTakesParts(stack, project);
+  if (dbVariable.length > 0 && !hasPostgres)
+    throw new UsageError('--db-variable needs --with postgres');
+
+  const application = readApplication(stack, { project, hasPostgres, migrate, workers });
+  const values = {
+    ...application.values,
+    check: options.check ?? (stack === 'django' ? '/admin/login/' : '/'),
+    databaseVariables: dbVariable
+      .map((variable) => `GenerateSecret=${project}-db-url ${variable}`)
+      .join('\n'),
+  };
+  const template = fillStackTemplate({ ...application, stack, project, host, databases, values });
+
+  const { written, steps } = writeTemplate(template);
+  steps.push(...new Set(application.warnings.map((warning) => `Warning: ${warning}`)));
+  const install = template.packages && ` --install ${template.packages}`;
+  return [
+    `Wrote the project ${project} for https://${host}/:`,
+    ...written.map((path) => `  ${path}`),
+    '',
+    'Check these, and then run "musterctl apply units":',
+    ...[...template.notes.trimEnd().split('\n'), ...steps].map((step) => `- ${step}`),
+    '',
+    `If the cluster is not set up for it yet: musterctl setup HOST...${install}`,
+    `A cluster that was made by hand also needs a proxy: see ${manualPage('docs/guides/https.md')}`,
+  ];
+}
+
+const applicationOptions = new Map([
+  ['project', '--project'],
+  ['host', '--host'],
+  ['with', '--with'],
+  ['migrate', '--migrate'],
+  ['worker', '--worker'],
+  ['check', '--check'],
+  ['dbVariable', '--db-variable'],
+]);
+
 function writePostgres(options: NewOptions): string[] {
-  const given = (['project', 'host', 'with', 'migrate'] as const).find((name) => name in options);
+  const given = Object.keys(options).find((name) => applicationOptions.has(name));
   if (given !== undefined)
-    throw new UsageError(`--${given} is for applications, so leave it out of "new postgres"`);
+    throw new UsageError(
+      `${applicationOptions.get(given)} is for applications, so leave it out of "new postgres"`,
+    );
   return options.update ? updatePostgresFolder(new Date()) : createPostgresFolder();
 }
 
@@ -120,19 +153,42 @@ function parseCommand(value: string): string {
   throw new InvalidArgumentError("It needs a command, such as 'node migrate.js'.");
 }
 
+function addWorker(value: string, earlier: readonly string[] = []): string[] {
+  return [...earlier, parseCommand(value)];
+}
+
+/** Returns the value of `Check=`, in which a single `%` would begin a specifier. */
+function parseCheckPath(value: string): string {
+  if (/^\/(?:[\w/.~!$&()*+,;=:@?-]|%[\da-f]{2})*$/i.test(value)) return value.replaceAll('%', '%%');
+  throw new InvalidArgumentError('It needs a percent-encoded path, such as /up or /a%20b.');
+}
+
+/** Returns the lines for `GenerateSecret=`. Their values need no quotes in an environment file. */
+function addDatabaseVariable(value: string, earlier: readonly string[] = []): string[] {
+  if (!/^[a-z_]\w*=(?:[\w/.~&+,;=:@?-]|\{(?:host|port|password)\})+$/i.test(value))
+    throw new InvalidArgumentError(
+      "It needs NAME=VALUE without spaces or quotes, such as 'JDBC_URL=jdbc:postgresql://{host}:{port}/app'.",
+    );
+  if (/^(?:DATABASE_URL|PORT|PATH)=/.test(value))
+    throw new InvalidArgumentError('The database itself reads this variable, so choose another.');
+  return [...earlier, value.replaceAll('{password}', '{random}')];
+}
+
 /** The name of a database's unit is a DNS label, and a part of the path of its socket. */
 const maxProjectWithDatabase = 50;
 
-function assertTakesDatabase(stack: string, project: string): void {
+function assertTakesParts(stack: string, project: string): void {
   if (stack === 'static')
-    throw new UsageError('a static site runs no program, so it takes neither --with nor --migrate');
+    throw new UsageError(
+      'a static site runs no program, so it takes no --with, --migrate or --worker',
+    );
   if (stack === 'container')
     throw new UsageError(
-      `--with and --migrate are not for containers: use a Compose file, see ${manualPage('docs/guides/compose.md')}`,
+      `--with, --migrate and --worker are not for containers: use a Compose file, see ${manualPage('docs/guides/compose.md')}`,
     );
   if (project.length > maxProjectWithDatabase)
     throw new UsageError(
-      `with a database, --project takes up to ${maxProjectWithDatabase} characters`,
+      `with a database or a job, --project takes up to ${maxProjectWithDatabase} characters`,
     );
 }
 

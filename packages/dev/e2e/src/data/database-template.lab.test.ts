@@ -19,6 +19,8 @@ const files = {
   '/root/backup.env': 'RESTIC_REPOSITORY=/mnt/shared\nRESTIC_PASSWORD=sesame\n',
   '/root/shop/package.json': '{ "scripts": { "start": "node web.js" } }',
   '/root/shop/schema.sql': 'CREATE TABLE runs (n int); INSERT INTO runs VALUES (1);',
+  '/root/shop/work.sh': `PGPASSWORD=$DB_PASSWORD psql -h $DB_HOST -p $DB_PORT -U $DB_USER $DB_NAME \\
+  -Atc "SELECT 'the worker sees ' || count(*) FROM runs" && exec sleep infinity`,
   '/root/shop/web.js': `const query = [process.env.DATABASE_URL, '-Atc', 'TABLE runs'];
 const runs = require('child_process').execFileSync('psql', query);
 require('http').createServer((_, res) => res.end(runs)).listen(process.env.PORT);`,
@@ -41,12 +43,19 @@ afterAll(() => lab.down());
 
 test('the first apply migrates a new database, and shows its password nowhere', async () => {
   const migrate = 'psql "$DATABASE_URL" -v ON_ERROR_STOP=1 -f schema.sql';
-  await sh(`musterctl new node --host shop.test --with postgres --migrate '${migrate}'`);
+  await sh(
+    `musterctl new node --host shop.test --with postgres --migrate '${migrate}' --worker 'sh work.sh'`,
+  );
   const output = await sh('musterctl apply --yes --full units 2>&1');
   expect(await page()).toBe('1');
   expect(await sh('systemctl is-active shop-web@1 shop-web@2')).toBe('active\nactive');
   url = await urlOf('shop-web');
   expect(output + (await sh('musterctl cat shop-db; journalctl'))).not.toContain(url.password);
+});
+
+test('the worker starts after the migration, and logs in with the parts of the URL', async () => {
+  await untilText(() => sh('journalctl -u shop-worker -o cat'), /the worker sees 1/);
+  expect(await sh('systemctl show -P NRestarts shop-worker')).toBe('0');
 });
 
 test('an environment gets its own database, also without backup storage', async () => {
