@@ -48,3 +48,11 @@ test('a mixed cluster needs a build for each processor, unless the unit selects 
   expect(foreignProgramWarnings(both.slice(0, 1), mixed, false)).toEqual([]);
   expect(foreignProgramWarnings(both, mixed, true)).toEqual([]);
 });
+
+test.each([
+  ['x86-64', '--os=linux --cpu=x64 --libc=glibc'],
+  ['arm64', '--os=linux --cpu=arm64 --libc=glibc'],
+])("the warning about a Mac's module gives the command for %s", (architecture, options) => {
+  const programs = [{ path: 'node_modules/a/a.node', platform: 'macOS' }];
+  expect(foreignProgramWarnings(programs, [architecture], true)[0]?.problem).toContain(options);
+});

@@ -7,6 +7,8 @@ export interface ProgramFile {
   readonly platform: string;
 }
 
+const buildRemedy = 'install on a machine with "build:" in muster.yaml';
+
 const elfMachines = new Map([
   [40, 'arm'],
   [62, 'x86-64'],
@@ -61,9 +63,13 @@ export function foreignProgramWarnings(
   mayRunAnywhere: boolean,
 ): { path: string; problem: string }[] {
   const target = ['Linux', architectures.join(' or ')].filter(Boolean).join(' on ');
+  const remedy = (path: string): string =>
+    /(?:^|\/)node_modules\//.test(path)
+      ? `run "${npmCommand(architectures)}", or ${buildRemedy}`
+      : `build or install it for ${target}`;
   const onAll = findForeignPrograms(programs, architectures).map(({ path, platform }) => ({
     path,
-    problem: `was built for ${platform}, and cannot run on the machines: build or install it for ${target}`,
+    problem: `was built for ${platform}, and cannot run on the machines: ${remedy(path)}`,
   }));
   if (onAll.length > 0 || !mayRunAnywhere) return onAll;
   return architectures.flatMap((architecture) =>
@@ -72,4 +78,24 @@ export function foreignProgramWarnings(
       problem: `was built for ${platform}, and cannot run on the machines with ${architecture}: add a build for them, or select the others with MachineMetadata=`,
     })),
   );
+}
+
+function npmCommand([architecture = 'x86-64']: readonly string[]): string {
+  const cpu = architecture === 'x86-64' ? 'x64' : architecture;
+  return `npm ci --omit=dev --os=linux --cpu=${cpu} --libc=glibc`;
+}
+
+/** Returns the problem of a link to a path of Windows, such as the junctions that pnpm makes there. */
+export function windowsLinkProblem(target: string): string | null {
+  if (!/^(?:[a-z]:[\\/]|\\\\)/i.test(target)) return null;
+  return `is a link to ${target}, which only Windows has: install without links, as with "pnpm install --node-linker=hoisted", or ${buildRemedy}`;
+}
+
+/** Returns the problem of a `pyvenv.cfg` whose environment needs another Python than the system's. */
+export function foreignVenvProblem(path: string, content: Buffer): string | null {
+  if (!/(?:^|\/)pyvenv\.cfg$/.test(path)) return null;
+
+  const home = /^home\s*=\s*(.*\S)/m.exec(content.toString())?.[1];
+  if (home === undefined || /^(?:\/usr)?\/bin\/?$/.test(home)) return null;
+  return `needs the Python in ${home}, which the machines may lack: create the environment with /usr/bin/python3 on their system, or ${buildRemedy}`;
 }

@@ -326,3 +326,19 @@ test('without a terminal, progress is a line every 10 s', () => {
     jest.useRealTimers();
   }
 });
+
+test('a foreign .venv and the links of Windows cause one warning each', async () => {
+  writeFiles(at('dist'), {
+    '.venv/pyvenv.cfg': 'home = /opt/homebrew/bin\r\n',
+    'debian/pyvenv.cfg': 'home = /usr/bin\n',
+  });
+  for (const name of ['a', 'b']) symlinkSync(`C:\\shop\\${name}`, at(`dist/${name}`));
+  const warnings: string[] = [];
+
+  await readListing(listDiskSource(at('dist')), (text) => warnings.push(text));
+
+  expect(warnings).toEqual([
+    expect.stringMatching(/^dist\/[ab] is a link to C:\\shop/),
+    expect.stringContaining('dist/.venv/pyvenv.cfg needs the Python in /opt/homebrew/bin,'),
+  ]);
+});

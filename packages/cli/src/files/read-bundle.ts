@@ -15,7 +15,7 @@ import {
   isPrivateKey,
   maxSecretScanBytes,
 } from './content-checks.ts';
-import { platformOf } from './foreign-programs.ts';
+import { foreignVenvProblem, platformOf, windowsLinkProblem } from './foreign-programs.ts';
 import type { ProgramFile } from './foreign-programs.ts';
 import { escapeIgnorePattern, parseIgnoreRules } from './ignore-rules.ts';
 import type { IgnoreRules } from './ignore-rules.ts';
@@ -63,6 +63,7 @@ export async function readBundle(
       refuseSecret(entry, reading);
   }
   refusals.assertNone();
+  warnOfWindowsLinks(listed, options);
   if (listed.every(({ type }) => type === 'folder')) {
     const remedy = `put the files there, and see that ${refusals.rulesFile} does not name them all`;
     throw new FileSourceError(`${label} has no files: ${remedy}`);
@@ -192,6 +193,8 @@ function checkStart(file: FileSourceEntry, start: Uint8Array, reading: Reading):
 function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading): void {
   const { listing, rules, refusals, label, warn } = reading;
   const { path, isExecutable } = file;
+  const venvProblem = foreignVenvProblem(path, content);
+  if (venvProblem !== null) warn(`${displayPath(label, path)} ${venvProblem}`);
   if (isLfsPointer(content)) refusals.lfsPointer(path);
   else if (isPrivateKey(path, content) || hasResticPassword(listing.fileName ?? path, content))
     refuseSecret(file, reading);
@@ -202,6 +205,12 @@ function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading):
       `${displayPath(label, path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
     );
   else if (isNamedEnvFile(path) && !rules.isAllowed(path)) refusals.warnOfEnvFile(path);
+}
+
+/** Names only the first, because pnpm makes thousands. */
+function warnOfWindowsLinks(listed: FileSourceEntry[], { label, warn }: ReadBundleOptions): void {
+  const link = listed.find(({ target }) => windowsLinkProblem(target) !== null);
+  if (link) warn(`${displayPath(label, link.path)} ${windowsLinkProblem(link.target)}`);
 }
 
 function refuseSecret({ path }: FileSourceEntry, { listing, rules, refusals }: Reading): void {
