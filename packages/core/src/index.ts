@@ -16,6 +16,7 @@ export {
   fallbackOnError,
   fallbackOnErrorCodes,
   HostUnitError,
+  ImagePullError,
   InvalidInputError,
   messageOf,
   MusterError,
@@ -439,7 +440,13 @@ export {
   quadletGeneratorError,
   replaceQuadletNames,
 } from './quadlet/generator.ts';
-export { neededImages, qualifiedImageName, splitArguments } from './quadlet/images.ts';
+export {
+  dockerfileSourceOf,
+  neededImages,
+  qualifiedImageName,
+  requestedPlatformOf,
+  splitArguments,
+} from './quadlet/images.ts';
 export type { NeededImage } from './quadlet/images.ts';
 export { dockerRunWritableMounts, writableQuadletMounts } from './quadlet/mounts.ts';
 export {

@@ -21,11 +21,11 @@ export async function buildImages(
   const program = ['podman', 'docker'].find((each) => spawnSync(each, ['info']).status === 0);
   if (program === undefined)
     throw new CommandFailedError(
-      '"build" needs podman or docker on this computer: install or start one',
+      'building an image needs podman or docker on this computer: install or start one',
     );
   if (program === 'docker' && spawnSync(program, ['buildx', 'version']).status !== 0)
     throw new CommandFailedError(
-      '"build" needs the buildx plugin of Docker: install docker-buildx or docker-buildx-plugin',
+      'building an image needs the buildx plugin of Docker: install docker-buildx or docker-buildx-plugin',
     );
   const top = mkdtempSync(join(tmpdir(), 'muster-images-'));
   process.once('exit', () => rmSync(top, { recursive: true, force: true }));
@@ -37,7 +37,7 @@ export async function buildImages(
           `${command} ${args[0]} failed for ${service}: nothing was changed`,
         );
     };
-    const platform = build.platform ?? (await clusterPlatform(context));
+    const platform = build.platform ?? (await clusterPlatform(context, composeRemedy));
     const [tag, folder] = [`localhost/muster-${project}:${service}`, join(top, service)];
     context.terminal.printError(`Building ${service} for ${platform} with ${program}`);
     // Docker's provenance has the time of the build, which would make each image a new one.
@@ -66,7 +66,17 @@ function volumesOf(program: string, tag: string): string[] {
   return Object.keys(image?.Config?.Volumes ?? {}).map((path) => posix.resolve('/', path));
 }
 
-async function clusterPlatform({ connect }: CommandContext): Promise<string> {
+const composeRemedy =
+  'give each built service a "platform", and select its machines with MachineMetadata in x-muster';
+
+/**
+ * Returns the platform of the machines that have podman, such as `linux/amd64`.
+ * @param remedy - ends the error for machines with different processors
+ */
+export async function clusterPlatform(
+  { connect }: CommandContext,
+  remedy: string,
+): Promise<string> {
   const machines = (await connect().machines()).filter(({ podman }) => podman !== undefined);
   const [first, second] = new Set(machines.flatMap(({ architecture }) => architecture ?? []));
   if (first === undefined)
@@ -74,7 +84,5 @@ async function clusterPlatform({ connect }: CommandContext): Promise<string> {
       'no machine has podman: run "musterctl setup" with --install podman',
     );
   if (second === undefined) return `linux/${first.replace('x86-64', 'amd64')}`;
-  throw new CommandFailedError(
-    `the machines have ${first} and ${second} processors: give each built service a "platform", and select its machines with MachineMetadata in x-muster`,
-  );
+  throw new CommandFailedError(`the machines have ${first} and ${second} processors: ${remedy}`);
 }

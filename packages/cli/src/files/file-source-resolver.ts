@@ -1,4 +1,5 @@
 import { hash } from 'node:crypto';
+import { resolve } from 'node:path';
 import { nullOnErrorCode } from '@muster/client';
 import {
   checkEnvironmentFile,
@@ -272,6 +273,10 @@ export class FileSourceResolver {
   ): Promise<LocalBundle | Digest> {
     const { source, option } = placed;
     const reader = this.#reader;
+    const image = this.#options.builtImages?.get(
+      resolve(reader.origin.folderOf(option.path), source.source),
+    );
+    if (image !== undefined) return image;
     try {
       const read = source.isUrl
         ? await reader.readUrl(source, downloadCacheKey(file, source, others))

@@ -29,6 +29,8 @@ export interface FileSourceOptions {
   readonly isProject: boolean;
   /** Where to look for sources. The default is the local disk. */
   readonly origin?: FileSourceLocator;
+  /** The images of `Image=build:`, by the absolute paths under which units name them. */
+  readonly builtImages?: ReadonlyMap<string, LocalBundle | Digest>;
   readonly signal?: AbortSignal;
   /**
    * Overrides for all units whether the cluster already stores the same text without `[X-Files]`.

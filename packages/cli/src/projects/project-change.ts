@@ -1,4 +1,4 @@
-import { maxProjectUnits, templateOf } from '@muster/core';
+import { dockerfileSourceOf, maxProjectUnits, templateOf } from '@muster/core';
 import {
   DirectoryError,
   diskFileReader,
@@ -53,7 +53,7 @@ export async function readDesiredProject(
 
 type Deployment = SelectedDeployment &
   Pick<DesiredProject, 'secrets' | 'question'> &
-  Pick<FileSourceOptions, 'origin'>;
+  Pick<FileSourceOptions, 'origin' | 'builtImages'>;
 
 /**
  * Reads unit directories or Compose files, and applies `--project` and `--env`.
@@ -70,7 +70,12 @@ export async function readDeployment(
     if (options.profile ?? options.writeUnits)
       throw new UsageError('--profile and --write-units need a Compose file: name it');
     const directory = await readUnitDirectories(paths, tree);
-    const selected = selectDeployment(directory, options, paths, tree);
+    let selected: Deployment = selectDeployment(directory, options, paths, tree);
+    if (selected.units.some((unit) => dockerfileSourceOf(unit) !== null)) {
+      const { resolveDockerfileImages } = await import('../compose/dockerfile-images.ts');
+      const isCommit = source.origin !== undefined;
+      selected = await resolveDockerfileImages(context, selected, { ...options, isCommit });
+    }
     return {
       ...selected,
       ...source,
@@ -103,7 +108,7 @@ export async function buildDesiredProject(
   reading: Omit<FileSourceOptions, 'isProject'>,
 ): Promise<DesiredProject> {
   const flags = projectRequestFlags(options);
-  const { project, environment, origin, secrets, question } = directory;
+  const { project, environment, origin, builtImages, secrets, question } = directory;
   if (project === null) {
     throw new UsageError(
       'the project has no name: write "project: NAME" into muster.yaml, or say --project NAME',
@@ -114,7 +119,12 @@ export async function buildDesiredProject(
       `${project} has ${directory.units.length} units, and a project can have ${maxProjectUnits}: divide it`,
     );
   }
-  const binder = new XFilesDigestWriter({ ...reading, ...(origin && { origin }), isProject: true });
+  const binder = new XFilesDigestWriter({
+    ...reading,
+    ...(origin && { origin }),
+    ...(builtImages && { builtImages }),
+    isProject: true,
+  });
   const bound: DirectoryUnit[] = [];
   for (const unit of directory.units) bound.push(await binder.unit(unit));
   const bundles = binder.finish();

@@ -16,6 +16,9 @@ export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly reset?: boolean;
   readonly force?: boolean;
   readonly pull?: boolean;
+  /** Set by `apply`. Other commands only look for the results of earlier builds. */
+  readonly mayBuild?: boolean;
+  readonly rebuild?: boolean;
   readonly full?: boolean;
   readonly writeUnits?: boolean;
   /** If false, the plan shows neither option values nor file diffs. */

@@ -8,7 +8,7 @@ import {
   unsupportedQuadletReason,
 } from '../quadlet/file-names.ts';
 import type { QuadletUnitType } from '../quadlet/file-names.ts';
-import { qualifiedImageName, splitArguments } from '../quadlet/images.ts';
+import { dockerfileSourceOf, qualifiedImageName, splitArguments } from '../quadlet/images.ts';
 import {
   declaredQuadletTypes,
   followQuadletRefs,
@@ -74,6 +74,9 @@ function optionProblems(file: UnitFile, name: string, type: QuadletUnitType): st
   if (type !== 'pod' && !has('Image') && !has('Rootfs')) {
     problems.push(`section [${section}] needs Image=${type === 'image' ? '' : ' or Rootfs='}`);
   }
+  if (dockerfileSourceOf(file) !== null) {
+    problems.push('Image=build: works only in a project: use "musterctl apply" with its directory');
+  }
   const pod = lastOptionUnquoted(file, 'Container', 'Pod');
   if (pod !== '' && !pod.endsWith('.pod')) {
     problems.push(`Pod=${pod} has to name a .pod file: write Pod=${pod}.pod`);
@@ -129,6 +132,7 @@ function imageWarnings(file: UnitFile, section: string): string[] {
   const image = named === undefined ? given : lastOptionUnquoted(named, 'Image', 'Image');
   if (mountLayoutOf(file, pathExpander(null)).paths.some(({ option }) => option === 'Image'))
     return [];
+  if (dockerfileSourceOf(file) !== null) return [];
   if (image === '' || referencedQuadlets(file).includes(image)) return [];
   if (/\$|%[^nNpi]/.test(image)) {
     return [

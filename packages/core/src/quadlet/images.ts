@@ -5,6 +5,7 @@ import { resolveImagePins } from './pinned-images.ts';
 import {
   followQuadletRefs,
   isPodmanTrue,
+  lastOptionUnquoted,
   quadletTypeIn,
   splitEmbedded,
   unquote,
@@ -104,6 +105,17 @@ function pullArgumentsAmong(args: readonly string[]): string[] {
     const value = argumentValue(args, flag);
     return value === undefined ? [] : `${flag}=${value}`;
   });
+}
+
+/** Returns the platform that options of `podman image pull` ask for, such as `linux/arm64`. */
+export function requestedPlatformOf(pullArgs: readonly string[]): string | undefined {
+  const architecture = argumentValue(pullArgs, '--arch');
+  return argumentValue(pullArgs, '--platform') ?? (architecture && `linux/${architecture}`);
+}
+
+/** Returns the PATH of `Image=build:PATH`, or null. `build:1` is an ordinary image with a tag. */
+export function dockerfileSourceOf(file: UnitFile): string | null {
+  return /^build:([./].*)$/.exec(lastOptionUnquoted(file, 'Container', 'Image'))?.[1] ?? null;
 }
 
 function argumentValue(args: readonly string[], flag: string): string | undefined {

@@ -92,6 +92,11 @@ export class HostUnitError extends MusterError {
   readonly code = 'host-unit';
 }
 
+/** A registry has not delivered an image that this machine can run. */
+export class ImagePullError extends MusterError {
+  readonly code = 'image-pull';
+}
+
 /** systemd answered with an error. */
 export class SystemdRefusedError extends MusterError {
   readonly code = 'systemd-refused';

@@ -11,7 +11,7 @@ export function defineApplyVerb(verb: Command, context: CommandContext): void {
     .description('make the cluster run what a directory says')
     .addOption(new Option('--atomic', 'undo the whole revision if a unit fails').conflicts('block'))
     .action(async (directories: string[], options: ApplyOptions) => {
-      const change = await readDesiredProject(context, directories, options);
+      const change = await readDesiredProject(context, directories, { ...options, mayBuild: true });
       await applyProject(context, change, options);
     });
 }

@@ -12,6 +12,7 @@ import {
 import type { DirectoryProblem, DirectoryUnit, EnvironmentOptions } from '@muster/project-files';
 import type { Command } from 'commander';
 import {
+  dockerfileSourceOf,
   groupBy,
   pluralize,
   templateOrName,
@@ -70,7 +71,7 @@ export function defineVerifyVerb(
     .addOption(textFormatOption())
     .action(async (args: string[], options: VerifyOptions) => {
       const compose = await findComposeSources(args, options, environment);
-      const found = compose ?? findUnitSources(args);
+      const found = compose ?? (await withoutDockerfiles(findUnitSources(args)));
       const { sources, project, findProblems } = selectSources(found, options);
       if (options.project !== undefined && !options.confined && compose === null)
         throw new UsageError('--project has an effect with --confined only');
@@ -112,6 +113,18 @@ export function defineVerifyVerb(
       const verdict = options.confined ? 'can be confined' : 'can be submitted';
       printText(`${total} ${verdict}`);
     });
+}
+
+/** Checks the paths of `Image=build:`, and replaces those lines, because nothing is built here. */
+async function withoutDockerfiles(found: ReturnType<typeof findUnitSources>) {
+  const units = found.sources.flatMap(({ merged }) => merged ?? []);
+  if (units.every((unit) => dockerfileSourceOf(unit) === null)) return found;
+  const { findDockerfileProblems, withUnbuiltImage } =
+    await import('../../compose/dockerfile-images.ts');
+  const sources = found.sources.map((source) =>
+    source.merged ? { ...source, merged: withUnbuiltImage(source.merged) } : source,
+  );
+  return { ...found, sources, problems: [...found.problems, ...findDockerfileProblems(units)] };
 }
 
 /** Translates the arguments if they are a Compose project. */

@@ -1,0 +1,81 @@
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { dirname, join, posix } from 'node:path';
+import { compareByCodeUnit, hasUnitType, musterYamlFileName } from '@muster/project-files';
+import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
+import { isFinderMetadata } from '../files/ignore-rules.ts';
+import { FileSourceError } from '../files/local-bundle.ts';
+import { parseDockerignore } from './dockerignore.ts';
+
+const dockerfileNames = ['Dockerfile', 'Containerfile'];
+
+/**
+ * Returns the real path of the Dockerfile that `Image=build:SOURCE` names. Its folder is the context.
+ * @param folder - the folder of the unit file
+ * @throws {FileSourceError}
+ */
+export function findDockerfile(folder: string, source: string): string {
+  const { path, listing } = diskSourceLocator(true).find(folder, source);
+  const candidates =
+    listing.fileName === null
+      ? dockerfileNames.map((name) => join(path, name))
+      : [join(diskSourceLocator(true).find(folder, dirname(source)).path, listing.fileName)];
+  const found = candidates.find((each) => existsSync(each));
+  if (found !== undefined) return found;
+  throw new FileSourceError(
+    `${source} has neither a Dockerfile nor a Containerfile (${path}): correct the path, which begins at the file with this line`,
+  );
+}
+
+/**
+ * Hashes a Dockerfile and the files that it can copy. The result is the same on each computer, so
+ * times, owners and the bits of the umask do not count.
+ *
+ * Neither do `.git` and the project's unit files, although `COPY . .` may take them. They change
+ * with each `git fetch` and each new number of instances, which must not replace the image.
+ */
+export async function hashBuildContext(
+  dockerfile: string,
+): Promise<{ hash: string; hasEnvFile: boolean }> {
+  const context = dirname(dockerfile);
+  const ignoreTexts = readIgnoreFiles(dockerfile);
+  const ignores = ignoreTexts.map(parseDockerignore);
+
+  // Docker and podman prefer different ignore files, so all of them have to agree.
+  const isLeftOut = (path: string, isFolder: boolean): boolean =>
+    posix.basename(path) === '.git' ||
+    isFinderMetadata(path) ||
+    isProjectFile(context, path) ||
+    (ignores.length > 0 && ignores.every((isIgnored) => isIgnored(path, isFolder)));
+  const listing = listDiskSource(context);
+  const entries = [...listing.list(isLeftOut)]
+    .filter(({ path }) => ignores.length === 0 || !ignores.every((each) => each(path, false)))
+    .sort((a, b) => compareByCodeUnit(a.path, b.path));
+
+  const sum = createHash('sha256');
+  sum.update(JSON.stringify([readFileSync(dockerfile, 'utf8'), ignoreTexts]));
+  const read = await listing.open(entries);
+  for (const entry of entries) {
+    const { path, type, size, isExecutable, target } = entry;
+    sum.update(JSON.stringify([path, type, size, isExecutable, target]));
+    if (type === 'file') for (const piece of read(entry)) sum.update(piece);
+  }
+
+  return { hash: sum.digest('hex'), hasEnvFile: entries.some(({ path }) => path === '.env') };
+}
+
+function readIgnoreFiles(dockerfile: string): string[] {
+  return ['.dockerignore', '.containerignore'].flatMap((name) => {
+    const paths = [dockerfile + name, join(dirname(dockerfile), name)];
+    const found = paths.find((path) => existsSync(path));
+    return found === undefined ? [] : readFileSync(found, 'utf8');
+  });
+}
+
+/** Whether this is a muster.yaml, or a unit file or a folder of drop-ins beside one. */
+function isProjectFile(context: string, path: string): boolean {
+  const name = posix.basename(path);
+  if (name === musterYamlFileName) return true;
+  if (!hasUnitType(name.replace(/\.d$/, ''))) return false;
+  return existsSync(join(context, posix.dirname(path), musterYamlFileName));
+}

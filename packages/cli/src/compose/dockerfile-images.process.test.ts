@@ -1,0 +1,106 @@
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createApiClient } from '@muster/client';
+import { writeFiles } from '@muster/project-files/testing';
+import { m1, useCliCluster } from '../testing/cli-cluster.ts';
+
+jest.setTimeout(120_000);
+
+const cli = useCliCluster();
+const container = '[Container]\nImage=build:..\n';
+
+/** Like real builds, no two of these give the same image. */
+const podman = `#!/bin/sh
+case $1 in
+  build) echo "$*" >>"$HOME/builds"; ! grep -q FAIL Dockerfile ;;
+  save) mkdir "$5" && echo '{}' >"$5/oci-layout" && wc -l <"$HOME/builds" >"$5/index.json" ;;
+  image) echo '[{}]' ;;
+esac
+`;
+
+const put = (files: Record<string, string>, folder = 'app'): void =>
+  writeFiles(`${cli().dir}/${folder}`, files);
+const run = (...args: string[]) =>
+  cli().run('musterctl', args, {
+    MUSTER_ENDPOINT: cli().socket,
+    HOME: cli().dir,
+    PATH: `${cli().dir}:${process.env['PATH']}`,
+  });
+const apply = (...args: string[]) => run('apply', '--yes', '--no-block', 'app/units', ...args);
+const plan = (folder = 'app') => run('plan', '--exit-code', `${folder}/units`);
+
+function builds(): string[] {
+  const path = `${cli().dir}/builds`;
+  return existsSync(path) ? readFileSync(path, 'utf8').trim().split('\n') : [];
+}
+
+const application = {
+  Dockerfile: 'FROM debian\nCOPY . /app\n',
+  '.dockerignore': 'log\n',
+  'main.rb': 'one',
+  'units/muster.yaml': 'project: app\nunits: { app-web@: 2 }\n',
+  'units/app-web@.container': container,
+  'units/app-worker.container': container.replace('..', '../Dockerfile'),
+};
+
+beforeEach(async () => {
+  cli().cluster.addMachine('9'.repeat(32), '10.0.0.3', { podman: '5.4.2', architecture: 'arm64' });
+  await cli().bundleReplicas.pick(m1);
+  writeFileSync(`${cli().dir}/podman`, podman, { mode: 0o755 });
+  put(application);
+});
+
+test('only apply builds, once for all units, and only if the context has changed', async () => {
+  expect(await run('lint', 'app/units')).toMatchObject({ status: 0 });
+  expect(await plan()).toMatchObject({
+    status: 4,
+    err: expect.stringContaining('app/Dockerfile will be built for linux/arm64'),
+  });
+  expect(builds()).toEqual([]);
+
+  expect(await apply()).toMatchObject({ status: 0 });
+  expect(builds()).toEqual([expect.stringContaining('--platform=linux/arm64')]);
+
+  put({ ...application, 'log/today': 'text', '.git/FETCH_HEAD': 'abc' }, 'clone');
+  expect(await plan('clone')).toMatchObject({ status: 0 });
+
+  put({ 'units/muster.yaml': 'project: app\nunits: { app-web@: 3 }\n' });
+  expect(await apply()).toMatchObject({ status: 0 });
+  expect(builds()).toHaveLength(1);
+
+  put({ 'main.rb': 'two' });
+  expect(await plan()).toMatchObject({ status: 4 });
+  expect(await apply()).toMatchObject({ status: 0 });
+  expect(builds()).toHaveLength(2);
+});
+
+test('a failed build stores nothing, and a .env in the context gets a warning', async () => {
+  put({ Dockerfile: 'FAIL', '.env': 'KEY=sword' });
+  expect(await apply()).toMatchObject({
+    status: 1,
+    err: expect.stringMatching(/secrets of \.env.*podman build failed/s),
+  });
+  expect((await createApiClient({ endpoint: cli().socket }).projects()).projects).toEqual([]);
+});
+
+test('with two architectures, each container has to name its platform', async () => {
+  cli().cluster.addMachine('8'.repeat(32), '10.0.0.4', { podman: '5.4.2', architecture: 'x86-64' });
+  expect((await apply()).err).toContain('PodmanArgs=--platform=');
+
+  put({
+    'units/app-web@.container': `${container}PodmanArgs=--platform=linux/arm64\n`,
+    'units/app-worker.container': `${container}PodmanArgs=--arch amd64\n`,
+  });
+  expect(await apply()).toMatchObject({ status: 0 });
+  expect(builds().join()).toMatch(/linux\/arm64.*linux\/amd64/);
+});
+
+test('start refuses a Dockerfile, and lint names a missing one', async () => {
+  const file = 'app/units/app-worker.container';
+  expect((await run('start', '--no-block', file)).err).toContain('use "musterctl apply"');
+
+  rmSync(`${cli().dir}/app/Dockerfile`);
+  expect(await run('lint', 'app/units')).toMatchObject({
+    status: 1,
+    out: expect.stringContaining('app-web@.container:2: .. has neither a Dockerfile'),
+  });
+});
