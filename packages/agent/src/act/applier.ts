@@ -2,6 +2,7 @@ import {
   backoffMs,
   groupBy,
   HostUnitError,
+  ImagePullError,
   isOnceJobDone,
   MusterError,
   StoreUnavailableError,
@@ -364,7 +365,9 @@ export class Applier {
 
   #fail(task: UnitTask, error: unknown): void {
     const { log } = this.#options;
-    const delayMs = this.#delay(task, 500, 30_000);
+    // Registries limit the pulls of each address, and count those that fail.
+    const longestMs = error instanceof ImagePullError ? 10 * 60_000 : 30_000;
+    const delayMs = this.#delay(task, 500, longestMs);
     const isOutage =
       error instanceof SystemdUnavailableError || error instanceof StoreUnavailableError;
     // An outage of systemd or etcd is not published as a problem of the unit.

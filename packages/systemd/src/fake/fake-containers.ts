@@ -1,4 +1,4 @@
-import { neededImages, parseUnitFile } from '@muster/core';
+import { ImagePullError, neededImages, parseUnitFile } from '@muster/core';
 import type { Clock, ContainerRuntime, QuadletSource, RunningContainer } from '@muster/core';
 
 /** A podman in memory. Its containers run until they are stopped. */
@@ -44,7 +44,8 @@ export class FakeContainers implements ContainerRuntime {
       onPull(source);
       await this.#clock.sleep(this.registry.get(source) ?? 100, signal);
       signal.throwIfAborted();
-      if (!this.registry.has(source)) throw new Error(`cannot pull ${source}: manifest unknown`);
+      if (!this.registry.has(source))
+        throw new ImagePullError(`cannot pull ${source}: manifest unknown`);
       this.images.add(source);
     }
   }

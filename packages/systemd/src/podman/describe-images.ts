@@ -3,6 +3,7 @@ import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join, posix } from 'node:path';
 import {
   imagePinsOf,
+  ImagePullError,
   imageRepositoryOf,
   neededImages,
   parseUnitFile,
@@ -11,7 +12,6 @@ import {
 import type { ImageDescription, ImageQuery, NeededImage } from '@muster/core';
 import type { ImageToPull } from './image-pulls.ts';
 import type { RunPodman } from './inspect-container.ts';
-import { PodmanError } from './podman-error.ts';
 
 interface ImageStore {
   /** musterd's runtime directory. */
@@ -121,7 +121,7 @@ async function pullFirst(
     await store.pull({ ...image, source });
     return source;
   } catch (error) {
-    if (!(error instanceof PodmanError) || others.length === 0) throw error;
+    if (!(error instanceof ImagePullError) || others.length === 0) throw error;
     return pullFirst(store, image, others);
   }
 }

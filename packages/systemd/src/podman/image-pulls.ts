@@ -2,11 +2,10 @@ import { createHash } from 'node:crypto';
 import { mkdirSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { linkSignals } from '@muster/core';
+import { ImagePullError, linkSignals } from '@muster/core';
 import type { NeededImage } from '@muster/core';
 import type { ManagerContext } from '../files/locations.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
-import { PodmanError } from './podman-error.ts';
 
 interface PullOptions extends ManagerContext {
   /** The directory for the files that capture each pull's error output. */
@@ -40,7 +39,7 @@ export class ImagePuller {
 
   /**
    * Pulls an image, or joins a pull that is running. `signal` stops it unless others wait for it.
-   * @throws {PodmanError}
+   * @throws {ImagePullError}
    */
   async pull(image: ImageToPull, signal: AbortSignal): Promise<void> {
     const key = JSON.stringify([
@@ -97,7 +96,7 @@ export class ImagePuller {
     await rm(log, { force: true });
     if (ran.status === 0) return;
     const reason = pullFailureReason(said || ran.errorText);
-    throw new PodmanError(`cannot pull ${image.source}: ${reason}`);
+    throw new ImagePullError(`cannot pull ${image.source}: ${reason}`);
   }
 }
 
