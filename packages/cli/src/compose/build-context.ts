@@ -7,7 +7,7 @@ import { isFinderMetadata } from '../files/ignore-rules.ts';
 import { FileSourceError } from '../files/local-bundle.ts';
 import { parseDockerignore } from './dockerignore.ts';
 
-const dockerfileNames = ['Dockerfile', 'Containerfile'];
+export const dockerfileNames = ['Dockerfile', 'Containerfile'];
 
 /**
  * Returns the real path of the Dockerfile that `Image=build:SOURCE` names. Its folder is the context.

@@ -4,6 +4,8 @@ import { dirname, join } from 'node:path';
 import { messageOf, succeeds } from '@muster/core';
 import { describeFsError, quoteWord } from '@muster/project-files';
 import { CommandFailedError } from '../args/errors.ts';
+import { dockerfileNames } from '../compose/build-context.ts';
+import { containerCommand, readDockerfile } from './read-dockerfile.ts';
 import type { TemplateValues } from './stack-templates.ts';
 import { isInVersionRange } from './version-range.ts';
 
@@ -36,6 +38,7 @@ interface PackageJson {
 export function readApplication(stack: string, choices: Choices): Application {
   if (stack === 'node') return readNode(choices);
   if (stack === 'django') return readDjango(choices);
+  if (stack === 'container') return readContainer(choices);
 
   const lineOf = (command: string) =>
     execLine(stack === 'binary' ? withShippedBinary(choices.project, command) : command);
@@ -43,6 +46,17 @@ export function readApplication(stack: string, choices: Choices): Application {
     values: { migrate: choices.migrate && lineOf(choices.migrate) },
     workers: choices.workers.map(lineOf),
     warnings: stack === 'nextjs' ? engineWarnings(readPackageJson()) : [],
+  };
+}
+
+function readContainer({ migrate, workers }: Choices): Application {
+  const dockerfile = dockerfileNames.find((name) => existsSync(name));
+  const { warnings, ...facts } = readDockerfile((dockerfile && readIfPresent(dockerfile)) ?? '');
+  const ofImage = dockerfile === undefined ? {} : { dockerfile, setsPort: facts.setsPort };
+  return {
+    values: { ...ofImage, port: String(facts.port), migrate: migrate && containerCommand(migrate) },
+    workers: workers.map(containerCommand),
+    warnings: dockerfile === undefined ? [] : warnings,
   };
 }
 

@@ -17,6 +17,7 @@ const debianPackages: Readonly<Record<string, string>> = {
   node: 'nodejs',
   nextjs: 'nodejs',
   php: 'php-fpm,caddy',
+  container: 'podman,catatonit',
   postgres: 'postgresql',
   redis: 'redis-server',
 };
@@ -56,14 +57,16 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
   const files = folders.flatMap((folder) => fillFolder(folder, { ...request, values }));
 
   // The migration and the workers run among the web server's files, and with its variables.
-  const [, web = ''] = files.find(([path]) => /-web@?\.service$/.test(path)) ?? [];
+  const [, web = ''] = files.find(([path]) => /-web@?\.\w+$/.test(path)) ?? [];
   const shared = {
     ...values,
     environment: web.match(/^(?:Environment\w*|LoadCredential|CacheDirectory)=.*/gm)?.join('\n'),
     files: web.match(/^Files=.*/m)?.[0],
+    container: web.match(/^(?:Image|PodmanArgs)=.*/gm)?.join('\n'),
     django: request.stack === 'django',
   };
-  if (values['migrate']) files.push(...fillFolder('parts/migrate', { ...request, values: shared }));
+  if (values['migrate'])
+    files.push(...fillFolder(partFolder(request, 'migrate'), { ...request, values: shared }));
   files.push(...fillWorkers({ ...request, values: shared }));
 
   return {
@@ -76,10 +79,14 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
   };
 }
 
+function partFolder({ stack }: TemplateRequest, part: 'migrate' | 'worker'): string {
+  return stack === 'container' ? `parts/container-${part}` : `parts/${part}`;
+}
+
 /** The first worker is called PROJECT-worker, and the second PROJECT-worker-2. */
 function fillWorkers(request: TemplateRequest): [path: string, text: string][] {
   return request.workers.flatMap((command, index) => {
-    const files = fillFolder('parts/worker', {
+    const files = fillFolder(partFolder(request, 'worker'), {
       ...request,
       values: { ...request.values, command },
     });

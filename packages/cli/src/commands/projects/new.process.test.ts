@@ -57,6 +57,20 @@ test.each(['static', 'node', 'django', 'php', 'binary'])('%s can be confined', a
   expect(await lint('--confined units')).toMatchObject(passed);
 });
 
+test('the migration and the worker of a Dockerfile get its image and the databases', async () => {
+  writeFiles(cli().dir, { Containerfile: 'FROM debian\nEXPOSE 3000\n' });
+  const parts = '--with postgres,redis --db-variable PGHOST={host} --migrate up --worker work';
+  expect(await run(`new container --project shop ${parts}`)).toMatchObject({ status: 0 });
+
+  expect(read('units/shop-web@.container')).toContain('\nPublishPort=${PORT}:3000\n');
+  for (const unit of ['web@', 'migrate', 'worker'])
+    expect(read(`units/shop-${unit}.container`)).toMatch(
+      /^Image=build:\.\.$.*--env=DB_\* --env=PGHOST$.*--env=REDIS_\*$/ms,
+    );
+  const passed = { status: 0, out: expect.stringMatching(/^\d unit files can be submitted\n$/) };
+  expect(await lint('units')).toMatchObject(passed);
+});
+
 test('new postgres passes lint with all layers, also as staging', async () => {
   expect(await run('new postgres')).toMatchObject({ status: 0, err: '' });
   expect(statSync(path.join(cli().dir, 'postgres/restore')).mode & 0o100).toBe(0o100);
@@ -191,7 +205,6 @@ test.each([
   ['new node --project shop --with postgres --db-variable A={name}', 'NAME=VALUE'],
   ['new node --project shop --with postgres --db-variable PORT={port}', 'choose another'],
   ['new static --project shop --worker a', 'runs no program'],
-  ['new container --project shop --with postgres', 'use a Compose file'],
   // The folder of the test is named muster-cli-….
   ['new node', 'names that begin with muster-cli-'],
 ])('"%s" is refused, and writes nothing', async (line, phrase) => {

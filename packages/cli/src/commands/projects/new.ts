@@ -81,6 +81,7 @@ function writeStack(stack: string, options: NewOptions): string[] {
     databaseVariables: dbVariable
       .map((variable) => `GenerateSecret=${project}-db-url ${variable}`)
       .join('\n'),
+    databaseFlags: dbVariable.map((variable) => ` --env=${variable.split('=')[0]}`).join(''),
   };
   const template = fillStackTemplate({ ...application, stack, project, host, databases, values });
 
@@ -181,10 +182,6 @@ function assertTakesParts(stack: string, project: string): void {
   if (stack === 'static')
     throw new UsageError(
       'a static site runs no program, so it takes no --with, --migrate or --worker',
-    );
-  if (stack === 'container')
-    throw new UsageError(
-      `--with, --migrate and --worker are not for containers: use a Compose file, see ${manualPage('docs/guides/compose.md')}`,
     );
   if (project.length > maxProjectWithDatabase)
     throw new UsageError(
