@@ -31,8 +31,8 @@ export function discoveryClient(call: Call) {
       const body = { value: Buffer.from(value).toString('base64'), ...options };
       return call('PUT /v1/credentials/{credential}', { credential: name, body });
     },
-    variables: (project: string) =>
-      call('GET /v1/projects/{project}/variables', { project }).catch(explainAge),
+    variables: (project: string, query: { readonly fingerprint?: string } = {}) =>
+      call('GET /v1/projects/{project}/variables', { project, query }).catch(explainAge),
     changeVariables: (project: string, patch: VariablesPatch) =>
       call('PATCH /v1/projects/{project}/variables', { project, body: patch }).catch(explainAge),
     undoCredential: (name: string, force: boolean) =>

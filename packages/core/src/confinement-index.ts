@@ -32,6 +32,7 @@ export {
   readSandboxLimits,
   unprivilegedPorts,
   projectUserName,
+  sandboxOptions,
 } from './confinement/sandbox.ts';
 export type { ProjectLimitsWrite } from './interfaces/projects.ts';
 export type { LimitsByProject, PortSpan, ProjectLimits, StoredLimits } from './model/limits.ts';

@@ -56,6 +56,7 @@ export { escapeControls } from './text/printable.ts';
 export {
   canonicalSize,
   formatBytes,
+  parseBytes,
   parseByteAmount,
   parseCpuNumbers,
   parseMilliCpus,
@@ -637,6 +638,8 @@ export {
   variableNeedsQuotes,
   variableProblem,
   variablesSecretOf,
+  selectVariables,
+  variablesFingerprint,
 } from './projects/project-variables.ts';
 export { environmentVariables, isFileOfEnvironment } from './projects/environment-variables.ts';
 export { findRolloutBlockers } from './projects/rollout-blockers.ts';

@@ -4,6 +4,7 @@ export type { ComposeClusterFacts } from './compose/load-project.ts';
 export type { ComposeDirectory } from './compose/read-compose.ts';
 export { composeTargetName, findLosses } from './compose/translate-project.ts';
 export type { Translation } from './compose/translate-project.ts';
+export type { BuildSettings } from './directory/build-settings.ts';
 export { diskFileReader, findRepositoryRoot, isUnderRoot } from './directory/disk-tree.ts';
 export {
   compareByCodeUnit,
@@ -21,6 +22,7 @@ export { DirectoryError, formatProblem } from './directory/problems.ts';
 export type { DirectoryProblem, FileLocation } from './directory/problems.ts';
 export { isVolumeOrNetwork, quadletPlaceholderOptions } from './directory/quadlet-files.ts';
 export {
+  listIgnoredByGit,
   markDirtyIfSourcesChanged,
   notIgnoredByGit,
   readCheckedOutCommit,

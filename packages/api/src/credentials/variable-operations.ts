@@ -6,7 +6,7 @@ import type { VariablesPatch } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/variable-schemas';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
-import { readSecretBody } from '../v1/check-body.ts';
+import { readSecretBody, validateQuery } from '../v1/check-body.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 import { projectInPath } from '../v1/read-request.ts';
 
@@ -15,10 +15,12 @@ export const variableOperations = defineOperations({
     GET: {
       deployers: 'project',
       summary: 'Lists the names of the variables in the secret `PROJECT-env`.',
+      query: schemas.variablesQuery,
       errors: ['conflict', 'not-found'],
       handle: async (exchange, { units, access }) => {
         if (access?.role === 'worker') throw new RequestError('forbidden', serversOnlyMessage);
-        return listVariables(units, projectInPath(exchange));
+        const { fingerprint } = validateQuery(schemas.variablesQuery, exchange.query);
+        return listVariables(units, projectInPath(exchange), fingerprint?.split(','));
       },
     },
     PATCH: {

@@ -35,11 +35,13 @@ type Finding = readonly [place: FileLocation, message: string];
 /**
  * Returns the lines of renamed units, and of the files that they ship, that would touch production.
  * @param binder - reads the files that the units ship
+ * @param built - the sources of `build:`, which are checked in place of its output
  */
 export async function findEnvironmentProblems(
   environment: Environment,
   units: readonly DirectoryUnit[],
   binder: XFilesDigestWriter,
+  built: { bundle: LocalBundle; units: readonly DirectoryUnit[] } | null = null,
 ): Promise<DirectoryProblem[]> {
   const all = new Set(units.flatMap(fixedPortsOf));
   const findings: Finding[] = [];
@@ -47,14 +49,16 @@ export async function findEnvironmentProblems(
   for (const unit of units) {
     const own = fixedPortsOf(unit);
     findings.push(...unitFindings(unit, environment, { all, own: new Set(own) }));
-    for (const digest of bundlesNamedIn(serializeUnitFile(await binder.unit(unit)))) {
+    const digests = bundlesNamedIn(serializeUnitFile(await binder.unit(unit)));
+    if (built?.units.includes(unit)) digests.push(built.bundle.manifest.digest);
+    for (const digest of digests) {
       const ofOthers = portsByBundle.get(digest) ?? own;
       const common = own.filter((port) => ofOthers.includes(port));
       portsByBundle.set(digest, common);
     }
   }
-  for (const [digest, bundle] of binder.bundles) {
-    const own = new Set(portsByBundle.get(digest));
+  for (const bundle of [...binder.bundles.values(), ...(built === null ? [] : [built.bundle])]) {
+    const own = new Set(portsByBundle.get(bundle.manifest.digest));
     findings.push(...(await bundleFindings(bundle, environment, { all, own })));
   }
   // A line is reported once, although several checks and all instances of a template find it.

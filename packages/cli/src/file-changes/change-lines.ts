@@ -14,7 +14,7 @@ const signs = { changed: '~', new: '+', removed: '-' } as const;
 export function bundleChangeLines(change: BundleChange, isFull: boolean): string[] {
   const { place, source } = change;
   const head = source === null || source === place ? place : `${place}  (${source})`;
-  const [summary, ...details] = describe(change, isFull);
+  const [summary, ...details] = change.isUnbuilt ? ['will be built'] : describe(change, isFull);
   return [summary ? `${head}: ${summary}` : head, ...details.map(indented)].map(escapeControls);
 }
 

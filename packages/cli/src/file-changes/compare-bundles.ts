@@ -35,6 +35,8 @@ export interface BundleChange extends BundleDigestPair {
   readonly size: BundleSize | null;
   /** Null if there is no new bundle, or if either manifest is unavailable. */
   readonly comparison: BundleComparison | null;
+  /** Set if `apply` has yet to build the files. `after` is then a hash of the build's inputs. */
+  readonly isUnbuilt?: true;
 }
 
 export function bundlePairKey({ place, before, after }: BundleDigestPair): string {

@@ -15,6 +15,8 @@ import type { FileChange, BundleChange, BundleDigestPair } from './compare-bundl
 /** Gives access to a plan's bundles. A bundle that is not local is fetched from the cluster. */
 export interface PlanBundleSources {
   readonly local: LocalBundles;
+  /** The digests that stand for something that has yet to be built. */
+  readonly unbuilt?: ReadonlySet<Digest> | undefined;
   readonly cluster: Pick<ApiClient, 'bundleManifest' | 'readBundle'>;
   /** Once this aborts, no more requests are made and no more diffs are computed. */
   readonly signal: AbortSignal;
@@ -42,7 +44,9 @@ async function readChange(
   access: PlanBundleSources,
 ): Promise<BundleChange> {
   const { before, after } = pair;
-  if (after === null) return { ...pair, source: null, size: null, comparison: null };
+  const unknown = { ...pair, source: null, size: null, comparison: null };
+  if (after === null) return unknown;
+  if (access.unbuilt?.has(after)) return { ...unknown, isUnbuilt: true };
   const [older, newer] = await Promise.all([
     before === null ? null : manifestOf(before, access),
     manifestOf(after, access),
@@ -53,7 +57,12 @@ async function readChange(
   const { files, unchanged } = compareBundles(older, newer);
   // Show no diffs without the local source, as in an undo, because any file could be a secret.
   const local = access.local.get(after);
-  if (older === null || local === undefined || local.isCredential === true)
+  if (
+    older === null ||
+    local === undefined ||
+    local.isCredential === true ||
+    local.isBuilt === true
+  )
     return { ...known, comparison: { files, unchanged } };
   const texts = files
     .slice(0, maxListedFiles)

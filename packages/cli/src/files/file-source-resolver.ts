@@ -65,7 +65,7 @@ export class FileSourceResolver {
   #architectures: Promise<string[]> | undefined;
 
   constructor(options: FileSourceOptions, findings: SourceCallbacks) {
-    this.#reader = new FileSourceReader(options);
+    this.#reader = options.reader ?? new FileSourceReader(options);
     this.#findings = findings;
     this.#options = options;
   }
@@ -273,14 +273,19 @@ export class FileSourceResolver {
   ): Promise<LocalBundle | Digest> {
     const { source, option } = placed;
     const reader = this.#reader;
-    const image = this.#options.builtImages?.get(
-      resolve(reader.origin.folderOf(option.path), source.source),
-    );
+    const { builtImages, outputs } = this.#options;
+    const folder = () => reader.origin.folderOf(option.path);
+    const image = builtImages?.get(resolve(folder(), source.source));
     if (image !== undefined) return image;
+    if (outputs?.includes(source, folder())) {
+      return outputs.read(source, folder(), (key) =>
+        keyWithMountPoints(key, pointsIn(file, source, topOf)),
+      );
+    }
     try {
       const read = source.isUrl
         ? await reader.readUrl(source, downloadCacheKey(file, source, others))
-        : await reader.readPath(source, reader.origin.folderOf(option.path));
+        : await reader.readPath(source, folder());
       for (const text of read?.warnings ?? []) this.#findings.warn(option, text);
       return read?.bundle ?? unknownDigest;
     } catch (error) {
@@ -346,8 +351,11 @@ function downloadCacheKey(
   const wanted = pointsIn(file, source, (each) =>
     each.isUrl ? topOf(each) : entriesOf(each, bundles),
   );
-  const key = downloadKey(source);
-  return wanted.length === 0 ? key : hash('sha256', JSON.stringify([key, wanted]));
+  return keyWithMountPoints(downloadKey(source), wanted);
+}
+
+function keyWithMountPoints(key: string, points: readonly ManifestEntry[]): string {
+  return points.length === 0 ? key : hash('sha256', JSON.stringify([key, points]));
 }
 
 /** @throws {FileSourceError} if an existing entry conflicts with a mount point */

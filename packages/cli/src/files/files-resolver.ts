@@ -29,8 +29,14 @@ export class XFilesDigestWriter {
   readonly #bound = new Map<Options, Options>();
   #binder: FileSourceResolver | undefined;
 
-  constructor(options: FileSourceOptions) {
+  /** @param earlier - findings about a build's inputs, which are reported with those of the units */
+  constructor(
+    options: FileSourceOptions,
+    earlier?: Readonly<Record<'problems' | 'warnings', readonly DirectoryProblem[]>>,
+  ) {
     this.#options = options;
+    for (const each of earlier?.problems ?? []) note(this.#problems, each, each.message);
+    for (const each of earlier?.warnings ?? []) note(this.#warnings, each, each.message);
   }
 
   get bundles(): LocalBundles {

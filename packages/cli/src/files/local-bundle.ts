@@ -1,4 +1,4 @@
-import type { Digest, Manifest } from '@muster/core/files';
+import type { Digest, FileEntry, FileSource, Manifest } from '@muster/core/files';
 import type { FileChunkReader } from '@muster/files';
 import type { ProgramFile } from './foreign-programs.ts';
 
@@ -7,19 +7,38 @@ export interface LocalBundle {
   readonly manifest: Manifest;
   /** Reads a file again for the upload. It may have changed since the manifest was made. */
   readonly read: FileChunkReader;
+  /** Replaces `read` in an upload, if the files come as the gzip stream that the cluster takes. */
+  readonly pack?: (files: readonly FileEntry[]) => Promise<AsyncIterable<Uint8Array>>;
   /** The source as the unit file names it. A URL lacks its query string, which may hold a token. */
   readonly label: string;
   /** Where the source is on the disk or in the commit. Absent for a URL. */
   readonly path?: string;
-  /** The cache keys under which the cluster maps a downloaded URL to this bundle. */
+  /** The cache keys under which the cluster maps a URL or a build's output to this bundle. */
   readonly downloads?: readonly string[];
   /** Whether `LoadCredential=` or `EnvironmentFile=` uses it. Plans then hide its content. */
   readonly isCredential?: boolean;
+  /** Whether a build has made it. Plans then hide its content, which may have the build's secrets. */
+  readonly isBuilt?: boolean;
   /** Absent if the bundle comes from the cluster. */
   readonly programs?: readonly ProgramFile[];
 }
 
 export type LocalBundles = ReadonlyMap<Digest, LocalBundle>;
+
+/** Supplies the sources that `build:` in muster.yaml makes. `folder` is that of the unit file. */
+export interface BuildOutputs {
+  includes(source: FileSource, folder: string): boolean;
+  /**
+   * @param withMountPoints - turns a cache key into that of the bundle with the unit's mount points
+   * @returns a digest that no bundle has, if the source has yet to be built
+   * @throws {FileSourceError}
+   */
+  read(
+    source: FileSource,
+    folder: string,
+    withMountPoints: (key: string) => string,
+  ): Promise<LocalBundle | Digest>;
+}
 
 /** A source of files cannot be read, or is not allowed in a bundle. */
 export class FileSourceError extends Error {

@@ -5,7 +5,7 @@ import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { templateOrName, getOrCreate } from '@muster/core';
 import { downloadKey, makeManifest, buildSelection } from '@muster/core/files';
-import type { Digest, FileEntry, FileSource } from '@muster/core/files';
+import type { Digest, FileEntry, FileSource, Manifest } from '@muster/core/files';
 import type { BundlesBody } from '@muster/protocol';
 import type { Terminal } from '../output/terminal.ts';
 import type { TarListingOptions } from './archive-listing.ts';
@@ -14,7 +14,7 @@ import { download, listDownloadedFile } from './download.ts';
 import { isFinderMetadata } from './ignore-rules.ts';
 import type { FileSourceListing, FileSourceLocator } from './listing.ts';
 import { changedWhileReadMessage, FileSourceError } from './local-bundle.ts';
-import type { LocalBundle } from './local-bundle.ts';
+import type { BuildOutputs, LocalBundle } from './local-bundle.ts';
 import type { ByteChunks } from './parse-archive.ts';
 import { readBundle } from './read-bundle.ts';
 import { SpoolFile } from './spool.ts';
@@ -32,6 +32,10 @@ export interface FileSourceOptions {
   /** The images of `Image=build:`, by the absolute paths under which units name them. */
   readonly builtImages?: ReadonlyMap<string, LocalBundle | Digest>;
   readonly signal?: AbortSignal;
+  /** Set for a project with `build:`. */
+  readonly outputs?: BuildOutputs;
+  /** A reader to share with other resolvers, so that nothing is read or downloaded twice. */
+  readonly reader?: FileSourceReader;
   /**
    * Overrides for all units whether the cluster already stores the same text without `[X-Files]`.
    * If absent, the cluster is asked for each unit.
@@ -112,17 +116,7 @@ export class FileSourceReader {
       .bundleManifest(digest, signal)
       .catch(nullOnErrorCode('not-found'))
       .catch(nullIfForbidden);
-    if (manifest === null) return null;
-    const read = ({ path }: FileEntry): AsyncIterable<Uint8Array> => {
-      const selection = buildSelection(manifest, (each) => each.path === path);
-      // The callback can ignore errors, because they destroy the stream and reach its reader.
-      return pipeline(
-        client.readBundle(digest, selection, signal),
-        createGunzip(),
-        () => undefined,
-      );
-    };
-    return { manifest, label, read };
+    return manifest && { manifest, label, read: storedFileReader(client, manifest, signal) };
   }
 
   /**
@@ -222,6 +216,20 @@ export class FileSourceReader {
     const { listTarArchive } = await import('./archive-listing.ts');
     return listTarArchive(pieces, { ...what, spool: this.#spool, progress: this.#progress });
   }
+}
+
+/** Returns a function that reads the files of a bundle from the cluster. */
+export function storedFileReader(
+  client: ApiClient,
+  manifest: Manifest,
+  signal?: AbortSignal,
+): LocalBundle['read'] {
+  return ({ path }: FileEntry) => {
+    const selection = buildSelection(manifest, (each) => each.path === path);
+    const chunks = client.readBundle(manifest.digest, selection, signal);
+    // The callback can ignore errors, because they destroy the stream and reach its reader.
+    return pipeline(chunks, createGunzip(), () => undefined);
+  };
 }
 
 type Warn = (text: string) => void;

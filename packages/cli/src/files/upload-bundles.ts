@@ -164,7 +164,7 @@ type Sent = BundleStoredBody & { readonly bytes: number; readonly files: readonl
 
 async function sendBundle(
   { client, signal }: UploadContext,
-  { manifest, read, label, downloads = [] }: LocalBundle,
+  { manifest, read, pack, label, downloads = [] }: LocalBundle,
   selection: FileSelection,
   progress: TransferProgress,
 ): Promise<Sent> {
@@ -172,16 +172,19 @@ async function sendBundle(
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
   let done = 0;
   const timer = setInterval(() => {
+    const part = pack === undefined ? `${formatByteSize(done)} of ` : '';
     progress.show(
       done < bytes
-        ? `Sending ${label} (${formatByteSize(done)} of ${formatByteSize(bytes)})`
+        ? `Sending ${label} (${part}${formatByteSize(bytes)})`
         : `Waiting until the bundle replicas have stored ${label}`,
     );
   }, 200);
   try {
+    const packed = await pack?.(files);
     // A generator defers packing to the first read, so a rejected request leaves no work running.
     const chunks = (async function* () {
-      yield* gzipFileStream(files, read, (count) => (done = count));
+      yield* packed ?? gzipFileStream(files, read, (count) => (done = count));
+      done = bytes;
     })();
     const stored = await client.putBundle(manifest, { selection, chunks }, { downloads, signal });
     return { ...stored, bytes, files };

@@ -22,6 +22,12 @@ export interface DesiredProject {
   readonly locator: SourceLineMapper;
   /** The bundles that the request's unit files refer to. Absent if there are none. */
   readonly bundles?: LocalBundles;
+  /** The digests in the request that stand for something that has yet to be built. */
+  readonly unbuilt?: ReadonlySet<string>;
+  /** Runs the `build:` of muster.yaml, and returns the project with its outputs. Absent if they are stored. */
+  readonly build?: (signal: AbortSignal) => Promise<DesiredProject>;
+  /** The paths on the disk or in the commit from which the bundles come. */
+  readonly sourcePaths?: readonly string[];
   /** A question to ask on a terminal before the usual one. */
   readonly question?: string;
   /** The secrets of a Compose project. Each name stands for one value for good. */
@@ -46,7 +52,7 @@ export interface FetchedPlan {
 export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,
-  { project, request, locator, bundles }: DesiredProject,
+  { project, request, locator, bundles, unbuilt }: DesiredProject,
   { diff = true, atomic = false }: Pick<PlanOptions, 'diff' | 'atomic'>,
 ): Promise<FetchedPlan> {
   terminal.progress(`Planning the changes of ${project}`);
@@ -54,7 +60,7 @@ export async function fetchPlan(
     const answer = withIdleTemplateWarnings(await client.planProject(project, request), request);
     const located = addFileLocations(answer, locator);
     const local = bundles ?? new Map();
-    const whole = await withFileChanges(located, request, { local, cluster: client });
+    const whole = await withFileChanges(located, request, { local, unbuilt, cluster: client });
     const described = diff ? whole : redactPlanContents(whole);
     const isSent = bundles !== undefined && located.refusals.length === 0;
     const { bytes, missing } = isSent

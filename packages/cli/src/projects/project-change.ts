@@ -17,6 +17,7 @@ import type {
 } from '@muster/project-files';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '../args/errors.ts';
+import type { BuildRequest, ProjectBuild } from '../builds/project-build.ts';
 import { pinQuadletImages } from '../compose/unit-images.ts';
 import type { CommandContext } from '../connection/context.ts';
 import { assertProtectedLikeProduction } from '../environments/check-cluster.ts';
@@ -45,15 +46,26 @@ export async function readDesiredProject(
     readDeployment(context, paths, options, { tree }),
   ]);
   const change = await buildDesiredProject(selected, commit, options, { terminal, connect });
-  if (commit === null || change.bundles === undefined) return change;
-  const sources = [...change.bundles.values()].flatMap(({ path }) => path ?? []);
-  const marked = await markDirtyIfSourcesChanged(commit, folders[0] ?? '.', sources);
-  return { ...change, request: { ...change.request, commit: marked } };
+  if (commit === null) return change;
+  const sources = change.sourcePaths ?? [];
+  return withCommit(change, await markDirtyIfSourcesChanged(commit, folders[0] ?? '.', sources));
+}
+
+type Commit = NonNullable<ProjectApplyRequest['commit']>;
+
+function withCommit({ build, ...change }: DesiredProject, commit: Commit): DesiredProject {
+  return {
+    ...change,
+    request: { ...change.request, commit },
+    ...(build && { build: async (signal) => withCommit(await build(signal), commit) }),
+  };
 }
 
 type Deployment = SelectedDeployment &
   Pick<DesiredProject, 'secrets' | 'question'> &
-  Pick<FileSourceOptions, 'origin' | 'builtImages'>;
+  Pick<FileSourceOptions, 'origin' | 'builtImages'> & {
+    readonly build?: Pick<BuildRequest, 'settings' | 'layers'>;
+  };
 
 /**
  * Reads unit directories or Compose files, and applies `--project` and `--env`.
@@ -79,6 +91,7 @@ export async function readDeployment(
     return {
       ...selected,
       ...source,
+      ...(directory.build && { build: { settings: directory.build, layers: paths } }),
       units: await pinQuadletImages(context, selected, options),
     };
   }
@@ -100,53 +113,82 @@ export async function readDeployment(
   return prepareComposeDeployment(context, read, { ...options, ...source });
 }
 
-/** Builds the project request for parsed directories, and reads the sources that units name. */
+/**
+ * Builds the project request for parsed directories, and reads the sources that units name. It never
+ * runs `build:`, which is left to the `build` of the result.
+ */
 export async function buildDesiredProject(
   directory: Deployment,
-  commit: NonNullable<ProjectApplyRequest['commit']> | null,
+  commit: Commit | null,
   options: PlanOptions,
   reading: Omit<FileSourceOptions, 'isProject'>,
 ): Promise<DesiredProject> {
-  const flags = projectRequestFlags(options);
-  const { project, environment, origin, builtImages, secrets, question } = directory;
+  const flags = { ...projectRequestFlags(options), ...(commit && { commit }) };
+  const { project, units, origin, builtImages } = directory;
   if (project === null) {
     throw new UsageError(
       'the project has no name: write "project: NAME" into muster.yaml, or say --project NAME',
     );
   }
-  if (directory.units.length > maxProjectUnits) {
+  if (units.length > maxProjectUnits) {
     throw new CommandFailedError(
-      `${project} has ${directory.units.length} units, and a project can have ${maxProjectUnits}: divide it`,
+      `${project} has ${units.length} units, and a project can have ${maxProjectUnits}: divide it`,
     );
   }
-  const binder = new XFilesDigestWriter({
+
+  const files = {
     ...reading,
     ...(origin && { origin }),
     ...(builtImages && { builtImages }),
     isProject: true,
-  });
-  const bound: DirectoryUnit[] = [];
-  for (const unit of directory.units) bound.push(await binder.unit(unit));
-  const bundles = binder.finish();
-  if (environment !== null) {
-    const problems = await findEnvironmentProblems(environment, directory.units, binder);
-    if (problems.length > 0) throw new DirectoryError(problems);
-    if (reading.connect !== null)
-      await assertProtectedLikeProduction(reading.connect(), environment, directory.units);
-  }
-  const request = {
-    units: requestedUnits(bound),
-    ...flags,
-    ...(commit === null ? {} : { commit }),
   };
-  const change = {
+  const named = { ...directory, project };
+  if (directory.build === undefined) return bindProject(named, flags, files, null);
+
+  const { ProjectBuild } = await import('../builds/project-build.ts');
+  const request = { ...directory.build, project, units, rebuild: options.rebuild === true };
+  const build = await ProjectBuild.open(request, files);
+  const change = await bindProject(named, flags, files, build);
+  if (build.unbuilt.size === 0) return change;
+
+  const run = async (signal: AbortSignal): Promise<DesiredProject> => {
+    await build.run(signal);
+    return bindProject(named, flags, files, build);
+  };
+  return { ...change, build: run };
+}
+
+async function bindProject(
+  directory: Deployment & { readonly project: string },
+  flags: ProjectApplyRequest,
+  files: FileSourceOptions,
+  build: ProjectBuild | null,
+): Promise<DesiredProject> {
+  const { project, units, environment, builtImages, secrets, question } = directory;
+  const binder = build?.newBinder() ?? new XFilesDigestWriter(files);
+  const bound: DirectoryUnit[] = [];
+  for (const unit of units) bound.push(await binder.unit(unit));
+  const bundles = binder.finish();
+
+  const shipped = build?.shipped ?? null;
+  if (environment !== null) {
+    const problems = await findEnvironmentProblems(environment, units, binder, shipped);
+    if (problems.length > 0) throw new DirectoryError(problems);
+    if (files.connect !== null)
+      await assertProtectedLikeProduction(files.connect(), environment, units);
+  }
+
+  const images = [...(builtImages?.values() ?? [])].filter((each) => typeof each === 'string');
+  return {
     project,
-    request,
+    request: { units: requestedUnits(bound), ...flags },
     locator: directoryLocator(bound),
+    unbuilt: new Set([...(build?.unbuilt.keys() ?? []), ...images]),
+    sourcePaths: [...bundles.values(), shipped?.bundle].flatMap((each) => each?.path ?? []),
+    ...(bundles.size > 0 && { bundles }),
     ...(secrets && { secrets }),
     ...(question !== undefined && { question }),
   };
-  return bundles.size === 0 ? change : { ...change, bundles };
 }
 
 export function requestedUnits(

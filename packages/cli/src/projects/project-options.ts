@@ -39,6 +39,7 @@ export function withDirectoryArguments(command: Command): Command {
       'directories of unit files, or Compose files; later ones are layers over the first',
     )
     .option('--pull', 'pin each image to the digest that its tag has in the registry now')
+    .option('--rebuild', 'build again, although the cluster has a build of these sources')
     .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
 }
 

@@ -5,6 +5,7 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import { bundlesNamedIn } from '@muster/core/files';
+import { DirectoryError } from '@muster/project-files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
@@ -122,6 +123,11 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   try {
     const origin = commitSourceLocator(tree, git);
     const directory = await readDeployment(sync, paths, options, { tree, origin });
+    if (directory.build !== undefined) {
+      const message =
+        'sync does not run "build:": deploy this project with "musterctl apply", for example in CI';
+      throw new DirectoryError([{ kind: 'invalid', ...directory.build.settings.place, message }]);
+    }
     // An older musterctl synced this commit without uploading files. With files it would look like a
     // new commit, and be applied again even if a user has undone it since.
     const isUnchanged = isKnown({

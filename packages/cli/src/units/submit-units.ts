@@ -162,9 +162,11 @@ function readSources(
   { terminal, programName }: CommandContext,
   args: readonly string[],
 ): readonly UnitArgumentSource[] {
-  const { sources, problems, environment } = findUnitSources(args);
+  const { sources, problems, environment, build } = findUnitSources(args);
   if (environment !== undefined)
     throw new UsageError(`the files are for the environment ${environment}: use "musterctl apply"`);
+  if (build !== undefined)
+    throw new UsageError(`${build.place.path} has "build:", which only "musterctl apply" runs`);
   for (const problem of problems) {
     const text = formatProblem(problem);
     if (problem.kind === 'unreadable')

@@ -18,7 +18,7 @@ import {
   unitFileNameOf,
   unitNameOf,
 } from '@muster/project-files';
-import type { DirectoryProblem, DirectoryUnit } from '@muster/project-files';
+import type { BuildSettings, DirectoryProblem, DirectoryUnit } from '@muster/project-files';
 import { UsageError } from '../args/errors.ts';
 import { expandBraces } from '../args/expand-braces.ts';
 
@@ -50,6 +50,7 @@ interface FoundUnitSources {
   readonly project: string | null;
   /** The environment that the directories name. The units do not have its prefix. */
   readonly environment?: string;
+  readonly build?: BuildSettings;
   readonly directories: readonly string[];
 }
 

@@ -9,6 +9,7 @@ import {
   templateVariables,
   variableNamesIn,
   variableNeedsQuotes,
+  variablesFingerprint,
   variablesSecretOf,
 } from '@muster/core';
 import type { UnitRegistry } from '@muster/core';
@@ -32,7 +33,12 @@ interface VariablesWriter extends WriteContext {
   readonly budget: ProjectByteBudget | undefined;
 }
 
-export async function listVariables(units: UnitRegistry, project: string): Promise<VariablesBody> {
+/** @param patterns - select the variables of `fingerprint`, which is otherwise left out */
+export async function listVariables(
+  units: UnitRegistry,
+  project: string,
+  patterns?: readonly string[],
+): Promise<VariablesBody> {
   const use = storedVariableUse((await units.cluster()).snapshot(), project);
   const stored = await units.credentials.read(variablesSecretOf(project));
   if (stored === null && !use.hasUnits)
@@ -40,6 +46,7 @@ export async function listVariables(units: UnitRegistry, project: string): Promi
   const names = stored === null ? [] : variableNamesIn(stored.value);
   return {
     variables: names.map((name) => ({ name })),
+    ...(stored && patterns && { fingerprint: variablesFingerprint(stored.value, patterns) }),
     warnings: await variableWarnings(units, use, names),
   };
 }

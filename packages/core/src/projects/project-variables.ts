@@ -1,3 +1,4 @@
+import { hash } from 'node:crypto';
 import { readEnvironmentAssignments } from '../unit-file/environment-file.ts';
 
 /** Names the secret in which `musterctl env` keeps the variables of a project. */
@@ -55,6 +56,27 @@ export function variableNamesIn(content: Uint8Array): string[] {
     .filter(({ name, mayBeSecret }) => !mayBeSecret && variableProblem(name) === null)
     .map(({ name }) => name);
   return [...new Set(names)].sort();
+}
+
+/** Returns the names that match one of the patterns, which are names with an optional `*` at the end. */
+export function selectVariables(names: readonly string[], patterns: readonly string[]): string[] {
+  return names.filter((name) =>
+    patterns.some((each) =>
+      each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : name === each,
+    ),
+  );
+}
+
+/** Returns a hash that changes with the values of the selected variables, and with no others. */
+export function variablesFingerprint(content: Buffer, patterns: readonly string[]): string {
+  const assignments = new Map(
+    readEnvironmentAssignments(content).map(({ name, from, to }) => [
+      name,
+      content.toString('latin1', from, to),
+    ]),
+  );
+  const names = selectVariables(variableNamesIn(content), patterns);
+  return hash('sha256', JSON.stringify(names.map((name) => assignments.get(name))));
 }
 
 export function pointsToLocalMachine(value: string): boolean {

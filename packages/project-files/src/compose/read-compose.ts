@@ -72,6 +72,10 @@ function readSettings(project: ComposeProject, layers: readonly ComposeLayer[]) 
         ...place,
         message: 'a Compose project takes no "units": remove it',
       });
+    if (settings.build !== undefined) {
+      const message = 'a Compose project takes "build" only in its services: remove it here';
+      report({ kind: 'unused', ...settings.build.place, message });
+    }
     return settings;
   });
 }

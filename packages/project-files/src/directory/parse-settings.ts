@@ -10,6 +10,8 @@ import {
   yamlLimitProblem,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
+import { readBuildSettings } from './build-settings.ts';
+import type { BuildSettings, YamlValue } from './build-settings.ts';
 import { fullUnitName } from './file-names.ts';
 import { DirectorySizeError } from './problems.ts';
 import type { FileLocation, ProblemCallback } from './problems.ts';
@@ -18,6 +20,7 @@ import type { FileLocation, ProblemCallback } from './problems.ts';
 export interface ProjectSettings {
   readonly project: string | null;
   readonly environment?: string;
+  readonly build?: BuildSettings;
   readonly units: ReadonlyMap<string, MusterYamlUnitEntry>;
 }
 
@@ -83,6 +86,7 @@ class SettingsParser {
   parse(): ProjectSettings {
     let project: string | null = null;
     let environment: string | null = null;
+    let build: BuildSettings | null = null;
     let units = new Map<string, MusterYamlUnitEntry>();
     const [error] = this.#document.errors;
     if (error !== undefined) {
@@ -94,13 +98,36 @@ class SettingsParser {
       if (key === 'project') project = this.#name(value, place, key);
       else if (key === 'environment') environment = this.#name(value, place, key);
       else if (key === 'units') units = this.#units(value);
+      else if (key === 'build') build = this.#build(value, place);
       else
         this.#refuse(
           place,
-          `the key "${key}" is unknown: there are only project, environment and units`,
+          `the key "${key}" is unknown: there are only project, environment, units and build`,
         );
     }
-    return { project, units, ...(environment !== null && { environment }) };
+    return {
+      project,
+      units,
+      ...(environment !== null && { environment }),
+      ...(build && { build }),
+    };
+  }
+
+  #build(node: unknown, place: FileLocation): BuildSettings | null {
+    const pairs = this.#yaml.isMap(node)
+      ? [...this.#pairs(node, 'command: make')]
+      : [{ key: 'command', value: node, place }];
+    const values = pairs.map((pair) => [pair.key, this.#value(pair.value, pair.place)] as const);
+    return readBuildSettings(new Map(values), place, this.#report);
+  }
+
+  #value(node: unknown, place: FileLocation): YamlValue {
+    if (!this.#yaml.isSeq(node)) return { place, text: this.#text(node) };
+    const items = node.items.map((item) => ({
+      place: this.#placeOf(item),
+      text: this.#text(this.#resolve(item)),
+    }));
+    return { place, text: null, items };
   }
 
   #name(value: unknown, place: FileLocation, key: keyof typeof nameRules): string | null {

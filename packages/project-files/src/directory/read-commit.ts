@@ -13,6 +13,8 @@ interface GitCommit {
 
 const dirtyMark = '-dirty';
 const gitLimitMs = 5_000;
+/** A listing that decides which files are sent gets more time than one that only adds a remark. */
+const listingLimitMs = 300_000;
 const maxSubjectLength = 200;
 
 /**
@@ -74,6 +76,17 @@ export async function notIgnoredByGit(
   return paths.filter((path) => ignored?.includes(nameOf(path)) === false);
 }
 
+/**
+ * Returns what git ignores in a folder, with a `/` after each folder. Null if the folder is in no
+ * repository or is ignored itself, or if git cannot be used there.
+ */
+export async function listIgnoredByGit(folder: string): Promise<ReadonlySet<string> | null> {
+  if (findRepositoryRoot(folder) === null) return null;
+  const list = ['ls-files', '-z', '--others', '--ignored', '--exclude-standard', '--directory'];
+  const paths = (await git(folder, list, listingLimitMs))?.split('\0');
+  return paths === undefined || paths.includes('./') ? null : new Set(paths);
+}
+
 /** Checks if a `git status` entry is a change. Ignored files count only if muster reads them. */
 function isChange(entry: string): boolean {
   if (!entry.startsWith('!! ')) return entry !== '';
@@ -86,7 +99,7 @@ function realPaths(paths: readonly string[]): string[] {
 }
 
 /** Returns the output, or null if git is missing or fails. */
-function git(cwd: string, args: readonly string[]): Promise<string | null> {
+function git(cwd: string, args: readonly string[], timeout = gitLimitMs): Promise<string | null> {
   const { execFile } = process.getBuiltinModule('node:child_process');
   // In a git hook, these variables hold paths relative to the hook's directory, so unset them.
   const env = {
@@ -96,7 +109,7 @@ function git(cwd: string, args: readonly string[]): Promise<string | null> {
     GIT_INDEX_FILE: undefined,
   };
   const words = ['-C', cwd, '--no-optional-locks', '--literal-pathspecs', ...args];
-  const options = { env, timeout: gitLimitMs, maxBuffer: 64 * 1024 * 1024 };
+  const options = { env, timeout, maxBuffer: 64 * 1024 * 1024 };
   return new Promise((resolve) => {
     execFile('git', words, options, (error, out) => resolve(error === null ? out : null));
   });

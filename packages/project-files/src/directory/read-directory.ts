@@ -18,6 +18,7 @@ import {
   withCanonicalSpelling,
 } from '@muster/core';
 import type { DesiredState, UnitFile, UnitOption } from '@muster/core';
+import type { BuildSettings } from './build-settings.ts';
 import { diskFileReader } from './disk-tree.ts';
 import { compareByCodeUnit } from './file-names.ts';
 import type { FileSystemReader } from './file-tree.ts';
@@ -39,6 +40,8 @@ export interface ParsedUnitDirectory {
   readonly project: string | null;
   /** The environment that muster.yaml names. The units do not have its prefix yet. */
   readonly environment?: string;
+  /** The `build:` of the last layer that has one. */
+  readonly build?: BuildSettings;
   /** The units, sorted by name. They include templates and the requested instances. */
   readonly units: readonly DirectoryUnit[];
   /** Reads only the first layers of a project that does not consist of unit files. */
@@ -110,7 +113,14 @@ function inspect(
   problems.sort(compareLocations);
   const project = settings.findLast((each) => each.project !== null)?.project ?? null;
   const environment = settings.findLast((each) => each.environment !== undefined)?.environment;
-  return { project, units, problems, ...(environment !== undefined && { environment }) };
+  const build = settings.findLast((each) => each.build !== undefined)?.build;
+  return {
+    project,
+    units,
+    problems,
+    ...(environment !== undefined && { environment }),
+    ...(build && { build }),
+  };
 }
 
 /** Returns the units that a directory with these files would have. */

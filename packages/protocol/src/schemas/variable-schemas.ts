@@ -6,6 +6,7 @@ import {
   nullable,
   objectList,
   optionalBoolean,
+  optionalString,
   stringList,
 } from './schema.ts';
 
@@ -15,7 +16,14 @@ const warnings = stringList('For people: variables that are not used, or that ov
 
 export const variablesResponse = namedObject('Variables', {
   variables: objectList('Sorted by name.', { name: Type.String() }),
+  fingerprint: optionalString('A hash of the variables that the query selects, with their values.'),
   warnings,
+});
+
+export const variablesQuery = Type.Object({
+  fingerprint: optionalString(
+    'Asks for a hash of these variables: names with an optional `*` at the end, separated by commas.',
+  ),
 });
 
 export const variablesPatchRequest = namedRequest('VariablesPatch', {

@@ -1,8 +1,7 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { CommandContext } from '../../connection/context.ts';
-import { applyProject } from '../../projects/apply-project.ts';
-import { readDesiredProject } from '../../projects/project-change.ts';
+import { applyDirectories } from '../../projects/apply-directories.ts';
 import { withApplyOptions, withDirectoryArguments } from '../../projects/project-options.ts';
 import type { ApplyOptions } from '../../projects/project-options.ts';
 
@@ -10,8 +9,7 @@ export function defineApplyVerb(verb: Command, context: CommandContext): void {
   withApplyOptions(withDirectoryArguments(verb))
     .description('make the cluster run what a directory says')
     .addOption(new Option('--atomic', 'undo the whole revision if a unit fails').conflicts('block'))
-    .action(async (directories: string[], options: ApplyOptions) => {
-      const change = await readDesiredProject(context, directories, { ...options, mayBuild: true });
-      await applyProject(context, change, options);
-    });
+    .action((directories: string[], options: ApplyOptions) =>
+      applyDirectories(context, directories, options),
+    );
 }

@@ -55,14 +55,20 @@ export function defineDestroyVerb(verb: Command, context: CommandContext): void 
     });
 }
 
-function destroyProject(context: CommandContext, project: string, options: Options): Promise<void> {
+async function destroyProject(
+  context: CommandContext,
+  project: string,
+  options: Options,
+): Promise<void> {
   const { output, forgetRuns } = options;
   if (output === 'name') throw new UsageError('with --project, -o must be text, json or yaml');
   const limitMs = waitTimeoutMs(options);
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
   const request = { destroy: true, ...(forgetRuns === true && { forgetRuns }) };
   const change = { project, request, locator: nullLineMapper };
-  return applyProject(context, change, { ...options, ...limit, output });
+  await applyProject(context, change, { ...options, ...limit, output });
+  const { removeBuilds } = await import('../../builds/remove-builds.ts');
+  await removeBuilds({ client: context.connect(), terminal: context.terminal }, project);
 }
 
 /** Returns a question if a pattern selects several units or a sticky one runs, and otherwise null. */

@@ -25,10 +25,12 @@ import type { CompanionUnit } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
+import type { ProjectBuild } from '../../builds/project-build.ts';
 import type { CommandContext } from '../../connection/context.ts';
 import { withEnvironmentOptions } from '../../environments/environment-options.ts';
 import { findEnvironmentProblems } from '../../environments/environment-problems.ts';
 import { XFilesDigestWriter } from '../../files/files-resolver.ts';
+import type { FileSourceOptions } from '../../files/source-reader.ts';
 import { textFormatOption } from '../../output/print-data.ts';
 import { checkQuadlets } from '../../units/check-quadlets.ts';
 import { podmanNetworkWarnings } from '../../units/network-warnings.ts';
@@ -79,14 +81,15 @@ export function defineVerifyVerb(
       const isConfined = options.confined && (project !== null || found.problems.length === 0);
       const check = isConfined ? await confinementCheck(project, sources) : () => [];
       const isProject = project !== null;
-      const binder = new XFilesDigestWriter({
-        terminal,
-        connect: null,
-        isProject,
-        ...compose?.files,
-      });
+      const files = { terminal, connect: null, isProject, ...compose?.files };
+      const build = await openBuild(found, project, sources, files);
+      const binder = build?.newBinder() ?? new XFilesDigestWriter(files);
       const ofTexts = await verifySources(sources, binder, check, environment['PATH']);
-      const problems = [...found.problems, ...binder.problems, ...(await findProblems(binder))];
+      const problems = [
+        ...found.problems,
+        ...binder.problems,
+        ...(await findProblems(binder, build)),
+      ];
       const findings = [
         ...problems.map((each) => findingOf(each, project)),
         ...[...(compose?.warnings ?? []), ...binder.warnings].map((each) => ({
@@ -163,9 +166,23 @@ function selectSources(found: ReturnType<typeof findUnitSources>, options: Envir
   return {
     project,
     sources: units.map((unit) => ({ name: unit.name, file: unit.path, merged: unit })),
-    findProblems: (binder: XFilesDigestWriter) =>
-      findEnvironmentProblems(environment, units, binder),
+    findProblems: (binder: XFilesDigestWriter, build: ProjectBuild | null) =>
+      findEnvironmentProblems(environment, units, binder, build?.shipped),
   };
+}
+
+/** Reads the inputs of `build:`. Its outputs are not checked, because they do not exist yet. */
+async function openBuild(
+  { build: settings, directories: layers }: ReturnType<typeof findUnitSources>,
+  project: string | null,
+  sources: readonly VerifiedSource[],
+  files: FileSourceOptions,
+): Promise<ProjectBuild | null> {
+  if (settings === undefined) return null;
+  const builds = await import('../../builds/project-build.ts');
+  const units = sources.flatMap(({ merged }) => merged ?? []);
+  const request = { project: project ?? '', settings, layers, units, rebuild: false };
+  return builds.ProjectBuild.open(request, files);
 }
 
 function missingProject(): UsageError {

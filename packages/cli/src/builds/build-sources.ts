@@ -1,0 +1,95 @@
+import { readFileSync, realpathSync } from 'node:fs';
+import { join, posix, relative, resolve, sep } from 'node:path';
+import { tryOrNull } from '@muster/core';
+import { listIgnoredByGit } from '@muster/project-files';
+import type { BuildSettings } from '@muster/project-files';
+import { parseIgnoreRules } from '../files/ignore-rules.ts';
+import type { FileSourceListing, FileSourceLocator } from '../files/listing.ts';
+import { FileSourceError } from '../files/local-bundle.ts';
+import type { LocalBundle } from '../files/local-bundle.ts';
+import { manifestOf, readBundle } from '../files/read-bundle.ts';
+
+type PathTest = (path: string, isFolder: boolean) => boolean;
+
+/** The sources of a build, on the disk or in a commit. */
+export interface BuildSources {
+  readonly bundle: LocalBundle;
+  /** Returns where a `Files=` source lies in the build's output, or null if it is not built. */
+  outputPathOf(folder: string, source: string): string | null;
+}
+
+/**
+ * Reads the sources of a build. The directories of unit files are left out, so that a change of a
+ * unit needs no build.
+ * @throws {FileSourceError}
+ */
+export async function readBuildSources(
+  { place, source: label }: BuildSettings,
+  { origin, layers }: { readonly origin: FileSourceLocator; readonly layers: readonly string[] },
+  options: Omit<Parameters<typeof readBundle>[1], 'label'>,
+): Promise<BuildSources> {
+  const { path: top, listing } = origin.find(origin.folderOf(place.path), label);
+  if (listing.fileName !== null)
+    throw new FileSourceError(`${label} is a file: the source of a build is a folder`);
+
+  const isOnDisk = listing.kind === 'disk';
+  const unitDirectories = layers
+    .map((layer) => pathInside(top, isOnDisk ? realpathSync.native(layer) : layer))
+    .filter((path) => path !== null && path !== '');
+  const isOfUnits = (path: string): boolean =>
+    unitDirectories.some((each) => `${path}/`.startsWith(`${each}/`));
+  const isIgnored = isOnDisk ? await gitIgnoreTest(top, listing) : () => false;
+
+  const selected: FileSourceListing = {
+    ...listing,
+    list: (isLeftOut) =>
+      listing.list(
+        (path, isFolder) =>
+          isOfUnits(path) || isLeftOut(path, isFolder) || isIgnored(path, isFolder),
+      ),
+  };
+  const bundle = withoutEmptyFolders(await readBundle(selected, { ...options, label }));
+
+  return {
+    bundle: { ...bundle, path: top },
+    outputPathOf: (folder, source) => {
+      const path = pathInside(top, resolve('/', folder, source));
+      return path === null || isOfUnits(path) ? null : path;
+    },
+  };
+}
+
+/** The paths of a commit are relative, and are taken to begin at `/`. */
+function pathInside(top: string, path: string): string | null {
+  const parts = relative(resolve('/', top), resolve('/', path)).split(sep);
+  return parts[0] === '..' ? null : parts.join('/');
+}
+
+/** Outside of a repository, the .gitignore at the top counts. `!NAME` in .musterignore overrides git. */
+async function gitIgnoreTest(top: string, listing: FileSourceListing): Promise<PathTest> {
+  const listed = await listIgnoredByGit(top);
+  const file = listed === null ? tryOrNull(() => readFileSync(join(top, '.gitignore'))) : null;
+  // `readBundle` reports a .musterignore that cannot be read.
+  const own = await parseIgnoreRules(tryOrNull(() => listing.rules())).catch(() => null);
+  const rules = await parseIgnoreRules(file).catch(() => {
+    throw new FileSourceError(`${join(top, '.gitignore')} is not text: save it as UTF-8`);
+  });
+
+  return (path, isFolder) => {
+    const name = isFolder ? `${path}/` : path;
+    const isIgnored = listed?.has(name) ?? rules.isLeftOut(path, isFolder);
+    return isIgnored && own?.isAllowed(name) !== true;
+  };
+}
+
+/** git has no empty folders, so they would make one commit differ from clone to clone. */
+function withoutEmptyFolders(bundle: LocalBundle): LocalBundle {
+  const { entries } = bundle.manifest;
+  const used = new Set(['', '.']);
+  for (const { type, path } of entries) {
+    if (type === 'folder') continue;
+    for (let each = path; !used.has(each); each = posix.dirname(each)) used.add(each);
+  }
+  const kept = entries.filter(({ path }) => used.has(path));
+  return { ...bundle, manifest: manifestOf(kept, bundle.label) };
+}

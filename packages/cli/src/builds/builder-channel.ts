@@ -1,0 +1,103 @@
+import { StringDecoder } from 'node:string_decoder';
+import type { RemoteRun } from '@muster/client';
+import { escapeControls } from '@muster/core';
+import type { ExecOutput } from '@muster/core';
+
+/** The requests that builder.sh knows. */
+type BuilderStep = 'prepare' | 'build' | 'list' | 'send' | 'clean';
+
+/** The run has ended although a reply was due. Its result says why. */
+export class BuilderEndedError extends Error {
+  override readonly name = 'BuilderEndedError';
+}
+
+const maxLineLength = 16 * 1024;
+// oxlint-disable-next-line no-control-regex
+const terminalCodes = /\x1b\[[\d;?]*[A-Za-z]/g;
+
+/** Exchanges requests and replies with builder.sh, whose first lines describe them. */
+export class BuilderChannel {
+  readonly #run: Pick<RemoteRun, 'write' | 'endInput'>;
+  readonly #output: AsyncIterator<ExecOutput>;
+  readonly #log: (line: string) => void;
+  readonly #decoder = new StringDecoder();
+  #unlogged = '';
+  #unread: Buffer = Buffer.alloc(0);
+  /** The bytes of the last `data` reply that have not been read. */
+  #dataLeft = 0;
+
+  /** @param log - gets each line that the build prints */
+  constructor(run: Pick<RemoteRun, 'write' | 'endInput' | 'output'>, log: (line: string) => void) {
+    this.#run = run;
+    this.#output = run.output[Symbol.asyncIterator]();
+    this.#log = log;
+  }
+
+  /** Sends a request, and returns the words of the reply. @throws {BuilderEndedError} */
+  async request(step: BuilderStep, words: readonly string[]): Promise<string[]> {
+    // A refused upload leaves its data unread.
+    for await (const _ of this.data());
+
+    const body = Buffer.from(words.map((word) => `${word}\0`).join(''));
+    await this.#run.write(Buffer.concat([Buffer.from(`${step} ${body.length}\n`), body]));
+
+    while (!this.#unread.includes('\n') && this.#unread.length < maxLineLength) await this.#fill();
+    const reply = this.#take(this.#unread.indexOf('\n') + 1)
+      .toString()
+      .trimEnd()
+      .split(' ');
+    if (reply[0] === 'data') this.#dataLeft = Number(reply[1]);
+    return reply;
+  }
+
+  /** Yields the gzip stream of a `data` reply. @throws {BuilderEndedError} */
+  async *data(): AsyncGenerator<Uint8Array> {
+    while (this.#dataLeft > 0) {
+      if (this.#unread.length === 0) await this.#fill();
+      const piece = this.#take(this.#dataLeft);
+      this.#dataLeft -= piece.length;
+      yield piece;
+    }
+  }
+
+  /** Lets the script end, and logs the rest of the build's output. */
+  async end(): Promise<void> {
+    this.#run.endInput();
+    while ((await this.#nextReplyBytes()) !== null);
+    if (this.#unlogged !== '') this.#logText('\n');
+  }
+
+  #take(length: number): Buffer {
+    const taken = this.#unread.subarray(0, length);
+    this.#unread = this.#unread.subarray(taken.length);
+    return taken;
+  }
+
+  async #fill(): Promise<void> {
+    const bytes = await this.#nextReplyBytes();
+    if (bytes === null) throw new BuilderEndedError('the build has ended early');
+    this.#unread = Buffer.concat([this.#unread, bytes]);
+  }
+
+  async #nextReplyBytes(): Promise<Uint8Array | null> {
+    for (;;) {
+      const next = await this.#output.next();
+      if (next.done === true) return null;
+      if (next.value.stream === 'stdout') return next.value.data;
+      this.#logText(this.#decoder.write(Buffer.from(next.value.data)));
+    }
+  }
+
+  #logText(text: string): void {
+    const lines = (this.#unlogged + text).split('\n');
+    this.#unlogged = lines.at(-1) ?? '';
+    if (this.#unlogged.length > maxLineLength) this.#unlogged = '';
+    else lines.pop();
+
+    for (const line of lines) {
+      // Of a progress bar that overwrites itself, only the last state is shown.
+      const shown = line.trimEnd().split('\r').at(-1) ?? '';
+      this.#log(escapeControls(shown.replace(terminalCodes, '').replaceAll('\t', '    ')));
+    }
+  }
+}

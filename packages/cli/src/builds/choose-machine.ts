@@ -1,0 +1,79 @@
+import { hash } from 'node:crypto';
+import { formatBytes } from '@muster/core';
+import type { MachineBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
+import type { BuilderSpec } from './builder-unit.ts';
+
+export type BuildMachine = Pick<
+  MachineBody,
+  'id' | 'hostname' | 'architecture' | 'capacity' | 'promised' | 'cordon' | 'awaySince'
+>;
+
+interface BuildNeeds {
+  readonly project: string;
+  readonly architecture: string;
+  /** The `memory:` of muster.yaml. Without it, the build gets what the machine has free. */
+  readonly memoryBytes: number | null;
+}
+
+const mebibyte = 1024 ** 2;
+const leastDefaultBytes = 256 * mebibyte;
+const mostDefaultBytes = 2048 * mebibyte;
+
+export const buildInCiAdvice = 'build in CI, and apply its result without "build:"';
+
+/**
+ * Chooses the machine of a build, and its memory limit. Among machines with equal room, each project
+ * has a fixed order, so that builds from any computer find the cache of the last one.
+ * @param measured - the usable memory of machines that have turned out to have less than expected
+ * @throws {CommandFailedError} if no machine has room
+ */
+export function chooseBuildMachine(
+  machines: readonly BuildMachine[],
+  { project, architecture, memoryBytes }: BuildNeeds,
+  measured: ReadonlyMap<string, number>,
+): Pick<BuilderSpec, 'machine' | 'memoryBytes'> {
+  const usable = machines.filter(
+    (each) => each.architecture === architecture && each.cordon === null && each.awaySince === null,
+  );
+  if (usable.length === 0) {
+    throw new CommandFailedError(
+      `no machine with ${architecture} can take the build: "musterctl list-machines" shows which are there, and which are cordoned`,
+    );
+  }
+
+  const rooms = usable.map((machine) => ({
+    machine,
+    free: Math.min(unreservedBytes(machine), measured.get(machine.id) ?? Infinity),
+    rank: hash('sha256', `${project} ${machine.id}`),
+  }));
+  rooms.sort((a, b) => (a.rank < b.rank ? -1 : 1));
+  const needed = memoryBytes ?? leastDefaultBytes;
+  const most = Math.max(...rooms.map(({ free }) => free));
+  // Without `memory:`, the cache is worth a somewhat smaller limit, but not a much smaller one.
+  const enough = memoryBytes ?? Math.max(needed, Math.min(most, mostDefaultBytes) / 2);
+  const chosen = rooms.find(({ free }) => free >= enough);
+  if (chosen === undefined) {
+    throw new CommandFailedError(
+      `no machine has room for the build, which needs ${formatBytes(needed)} of memory, while at most ${formatBytes(most)} is free: ${buildInCiAdvice}`,
+    );
+  }
+  return {
+    machine: chosen.machine,
+    memoryBytes: memoryBytes ?? Math.min(chosen.free, mostDefaultBytes),
+  };
+}
+
+/** Returns how much of a machine's available memory a build may take. The rest is for the services. */
+export function usableMemory(availableBytes: number): number {
+  return wholeMebibytes(availableBytes * 0.8);
+}
+
+function unreservedBytes({ capacity, promised }: BuildMachine): number {
+  const taken = (capacity.reserved?.memoryBytes ?? 0) + (promised.memoryBytes ?? 0);
+  return wholeMebibytes(Math.max(0, (capacity.memoryBytes ?? Infinity) - taken));
+}
+
+function wholeMebibytes(bytes: number): number {
+  return Math.floor(bytes / mebibyte) * mebibyte;
+}

@@ -1,0 +1,266 @@
+import { hash } from 'node:crypto';
+import type { ApiClient } from '@muster/client';
+import { escapeControls, getOrCreate, serializeUnitFile } from '@muster/core';
+import { bundleLineFor, bundlesNamedIn, readFileSources } from '@muster/core/files';
+import type { Digest, FileSource } from '@muster/core/files';
+import { DirectoryError } from '@muster/project-files';
+import type { BuildSettings, DirectoryProblem, DirectoryUnit } from '@muster/project-files';
+import { CommandFailedError } from '../args/errors.ts';
+import { XFilesDigestWriter } from '../files/files-resolver.ts';
+import { FileSourceError } from '../files/local-bundle.ts';
+import type { BuildOutputs, LocalBundle } from '../files/local-bundle.ts';
+import { FileSourceReader } from '../files/source-reader.ts';
+import type { FileSourceOptions } from '../files/source-reader.ts';
+import { TransferProgress } from '../files/transfer-progress.ts';
+import { nullIfForbidden } from '../files/upload-bundles.ts';
+import { readBuildSources } from './build-sources.ts';
+import type { BuildSources } from './build-sources.ts';
+import { noVariables, readBuildVariables } from './build-variables.ts';
+import type { BuildVariables } from './build-variables.ts';
+import { sourcesMountPoint } from './builder-unit.ts';
+import type { BuildOutput } from './read-output.ts';
+import { runBuild } from './run-build.ts';
+
+export interface BuildRequest {
+  /** The project, with the prefix of its environment. */
+  readonly project: string;
+  readonly settings: BuildSettings;
+  /** The directories of unit files, and their units. */
+  readonly layers: readonly string[];
+  readonly units: readonly DirectoryUnit[];
+  /** Whether stored outputs are ignored. */
+  readonly rebuild: boolean;
+}
+
+/** A change of this number makes every project build again. */
+const keyVersion = 1;
+
+/**
+ * Answers for the `Files=` sources that a project's build makes.
+ *
+ * An output is stored under a hash of everything that goes into the build, just as a download is
+ * stored under its checksum. Reading an output never builds. It finds the stored bundle, or notes
+ * that there is none and returns the key in place of a digest, with which a plan can be made. After
+ * `run`, reading the units again gives the real bundles.
+ */
+export class ProjectBuild implements BuildOutputs {
+  /** The placeholder digests of the outputs that have yet to be built, with their architectures. */
+  readonly unbuilt = new Map<Digest, string>();
+  readonly #request: BuildRequest;
+  readonly #options: FileSourceOptions;
+  readonly #reader: FileSourceReader;
+  /** The outputs that have been asked for, by architecture and key. */
+  readonly #outputs = new Map<string, Map<string, BuildOutput>>();
+  readonly #built = new Map<string, LocalBundle>();
+  readonly #fetched = new Map<Digest, Promise<LocalBundle | null>>();
+  readonly #problems: DirectoryProblem[] = [];
+  readonly #warnings: DirectoryProblem[] = [];
+  readonly #printed = new Set<string>();
+  #sources: BuildSources | null = null;
+  #toolsText = '';
+  #variables: Promise<BuildVariables | null> | undefined;
+  #architectures: Promise<string[]> | undefined;
+
+  private constructor(request: BuildRequest, options: FileSourceOptions) {
+    this.#request = request;
+    this.#reader = new FileSourceReader(options);
+    this.#options = { ...options, reader: this.#reader };
+  }
+
+  /** Reads the build's local inputs. The binder reports what is wrong with them. */
+  static async open(request: BuildRequest, options: FileSourceOptions): Promise<ProjectBuild> {
+    const build = new ProjectBuild(request, options);
+    await build.#readSources();
+
+    // Offline, a URL gets no digest. Its line has its checksum, so the key needs no download.
+    const binder = new XFilesDigestWriter({ ...options, connect: null });
+    build.#toolsText = serializeUnitFile(await binder.unit(build.#tools(null)));
+    build.#problems.push(...binder.problems);
+    build.#warnings.push(...binder.warnings);
+    return build;
+  }
+
+  /** Returns the binder for the project's units. After `run`, it does not repeat the warnings. */
+  newBinder(): XFilesDigestWriter {
+    const { terminal } = this.#options;
+    const printError = (line: string): void => {
+      if (!this.#printed.has(line)) terminal.printError(line);
+      this.#printed.add(line);
+    };
+    const options = { ...this.#options, outputs: this, terminal: { ...terminal, printError } };
+    return new XFilesDigestWriter(options, { problems: this.#problems, warnings: this.#warnings });
+  }
+
+  /** The sources, and the units that ship something that is built from them. */
+  get shipped(): { bundle: LocalBundle; units: DirectoryUnit[] } | null {
+    const units = this.#request.units.filter((unit) =>
+      readFileSources(unit).sources.some((source) => {
+        const file = unit.options[source.index]?.path ?? unit.path;
+        return this.includes(source, this.#reader.origin.folderOf(file));
+      }),
+    );
+    return this.#sources && { bundle: this.#sources.bundle, units };
+  }
+
+  includes({ option, isUrl, source }: FileSource, folder: string): boolean {
+    if (option !== 'Files' || isUrl) return false;
+    // Without readable sources the command fails anyway, and missing outputs would be false errors.
+    return this.#sources === null || this.#sources.outputPathOf(folder, source) !== null;
+  }
+
+  async read(
+    source: FileSource,
+    folder: string,
+    withMountPoints: (key: string) => string,
+  ): Promise<LocalBundle | Digest> {
+    const { source: label } = source;
+    const path = this.#sources?.outputPathOf(folder, label) ?? null;
+    if (path !== null && (source.sha256 !== null || source.unpack !== null)) {
+      throw new FileSourceError(
+        `${label} comes from the build, and takes neither sha256= nor unpack: let the build unpack it`,
+      );
+    }
+    const client = this.#options.connect?.();
+    if (client === undefined || path === null) return '0'.repeat(64);
+
+    const architecture = source.architecture ?? (await this.#onlyArchitecture(client, label));
+    const variables = await this.#readVariables(client);
+    const key = this.#keyOf([architecture, variables?.fingerprint, path]);
+    getOrCreate(this.#outputs, architecture, () => new Map()).set(key, { path, label });
+
+    const ownKey = withMountPoints(key);
+    const bundle = this.#built.get(key) ?? (await this.#findStored(client, [ownKey, key], label));
+    if (bundle === null) {
+      this.unbuilt.set(key, architecture);
+      return key;
+    }
+    const others = bundle.downloads?.filter((each) => each !== key) ?? [];
+    return { ...bundle, label, isBuilt: true, downloads: [...others, ownKey] };
+  }
+
+  /**
+   * Builds for each architecture that lacks an output, and takes all its outputs from that build.
+   * @throws {CommandFailedError}
+   */
+  async run(signal: AbortSignal): Promise<void> {
+    const client = this.#options.connect?.();
+    if (client === undefined) throw new Error('a build needs a cluster');
+    const { project, settings } = this.#request;
+    const context = { client, signal, terminal: this.#options.terminal };
+    const variables = (await this.#readVariables(client)) ?? noVariables;
+    try {
+      for (const architecture of new Set(this.unbuilt.values())) {
+        const outputs = this.#outputs.get(architecture) ?? new Map();
+        const inputs = await this.#builderFiles(architecture);
+        const job = { project, architecture, settings, variables, outputs, ...inputs };
+        for (const [key, bundle] of await runBuild(context, job)) this.#built.set(key, bundle);
+      }
+    } catch (cause) {
+      if (!(cause instanceof FileSourceError)) throw cause;
+      throw new CommandFailedError(escapeControls(cause.message), { cause });
+    }
+    this.unbuilt.clear();
+  }
+
+  async #readSources(): Promise<void> {
+    const { settings, layers } = this.#request;
+    const at = (message: string) => ({ kind: 'invalid', ...settings.place, message }) as const;
+    const progress = new TransferProgress(this.#options.terminal, this.#options.signal);
+    const warn = (message: string): void => void this.#warnings.push(at(message));
+    try {
+      const { origin } = this.#reader;
+      this.#sources = await readBuildSources(settings, { origin, layers }, { progress, warn });
+    } catch (error) {
+      if (!(error instanceof FileSourceError)) throw error;
+      this.#problems.push(...error.reasons.map(at));
+    } finally {
+      progress.close();
+    }
+    if (this.shipped?.units.length === 0)
+      warn(`nothing is built, because no Files= line names a path in ${settings.source}`);
+  }
+
+  /** Returns the `files:` of muster.yaml as a unit, with the lines for one architecture or all. */
+  #tools(architecture: string | null): DirectoryUnit {
+    const { files, place } = this.#request.settings;
+    const options = files.filter((option) => {
+      const [source] = readFileSources({ options: [option] }).sources;
+      return architecture === null || (source?.architecture ?? architecture) === architecture;
+    });
+    const unit = { name: 'build.service', text: null, isCounted: false, path: place.path };
+    return { ...unit, desiredState: 'loaded', options };
+  }
+
+  async #builderFiles(architecture: string) {
+    const binder = new XFilesDigestWriter(this.#options);
+    const tools = await binder.unit(this.#tools(architecture));
+    if (this.#sources === null || binder.problems.length > 0)
+      throw new DirectoryError([...this.#problems, ...binder.problems]);
+
+    const { bundle } = this.#sources;
+    const line = { section: 'X-Fleet', name: 'Files', value: `sources:${sourcesMountPoint}` };
+    const digests = readFileSources({ options: [line] }).sources.map((source) =>
+      bundleLineFor({ ...source, digest: bundle.manifest.digest }),
+    );
+    return {
+      files: [...tools.options, line, ...digests],
+      inputs: [...binder.bundles.values(), bundle],
+    };
+  }
+
+  /** The project is a part of the key, so that production never gets what a preview's cache made. */
+  #keyOf(rest: readonly unknown[]): string {
+    const { project, settings } = this.#request;
+    const inputs = [settings.command, this.#sources?.bundle.manifest.digest, this.#toolsText];
+    return hash('sha256', JSON.stringify(['build', keyVersion, project, ...inputs, ...rest]));
+  }
+
+  /** Null for a reader, who may plan, but sees neither variables nor bundles. */
+  #readVariables(client: ApiClient): Promise<BuildVariables | null> {
+    const { project, settings } = this.#request;
+    this.#variables ??= readBuildVariables(client, project, settings.variables).catch(
+      nullIfForbidden,
+    );
+    return this.#variables;
+  }
+
+  async #onlyArchitecture(client: ApiClient, label: string): Promise<string> {
+    this.#architectures ??= client
+      .machines()
+      .then((machines) => [...new Set(machines.flatMap((each) => each.architecture ?? []))].sort());
+    const all = await this.#architectures;
+    const [first, second] = all;
+    if (first === undefined)
+      throw new FileSourceError(
+        `${label} has to be built, and the cluster has no machine for that`,
+      );
+    if (second === undefined) return first;
+    throw new FileSourceError(
+      `${label} is built for one architecture, and the machines have ${all.join(' and ')}: end this line with :arch=${first}, and repeat it for each other one on which the unit may run`,
+    );
+  }
+
+  async #findStored(client: ApiClient, keys: readonly string[], label: string) {
+    if (this.#request.rebuild) return null;
+    const stored = (await this.#reader.storedBundles()).filter(({ keepers }) => keepers.length > 0);
+    let [found = []] = keys
+      .map((key) => stored.filter(({ downloads }) => downloads.includes(key)))
+      .filter(({ length }) => length > 0);
+
+    // After --rebuild, a key has several bundles. Only the deployed one is known to be wanted.
+    if (found.length > 1) {
+      const deployed = await this.#deployedDigests(client);
+      found = found.filter(({ digest }) => deployed.includes(digest));
+    }
+    const digest = found[0]?.digest;
+    if (digest === undefined) return null;
+    return getOrCreate(this.#fetched, digest, () => this.#reader.storedBundle(digest, label));
+  }
+
+  async #deployedDigests(client: ApiClient): Promise<Digest[]> {
+    const digests: Digest[] = [];
+    for (const { name, text } of this.shipped?.units ?? [])
+      if (text !== null) digests.push(...bundlesNamedIn((await client.unit(name))?.file ?? ''));
+    return digests;
+  }
+}

@@ -1,0 +1,171 @@
+import { hash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
+import { escapeControls, formatBytes, formatTimeSpan } from '@muster/core';
+import type { UnitOption } from '@muster/core';
+import type { BuildSettings } from '@muster/project-files';
+import { CommandFailedError } from '../args/errors.ts';
+import type { LocalBundle } from '../files/local-bundle.ts';
+import { storedFileReader } from '../files/source-reader.ts';
+import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
+import type { UploadContext } from '../files/upload-bundles.ts';
+import { readBuildVariables } from './build-variables.ts';
+import type { BuildVariables } from './build-variables.ts';
+import type { BuilderChannel } from './builder-channel.ts';
+import { cacheDirectoryOf } from './builder-unit.ts';
+import type { BuilderSpec } from './builder-unit.ts';
+import { buildInCiAdvice, chooseBuildMachine, usableMemory } from './choose-machine.ts';
+import { readOutputManifest } from './read-output.ts';
+import type { BuildOutput } from './read-output.ts';
+import { destroyAbandonedBuilders, withBuilder } from './run-builder.ts';
+import type { BuilderContext } from './run-builder.ts';
+
+/** One build, for one architecture. */
+export interface BuildJob {
+  readonly project: string;
+  readonly architecture: string;
+  readonly settings: BuildSettings;
+  readonly variables: BuildVariables;
+  /** The `Files=` lines of the builder with their `[X-Files]`, and the bundles that they name. */
+  readonly files: readonly UnitOption[];
+  readonly inputs: readonly LocalBundle[];
+  /** The outputs by their cache keys. */
+  readonly outputs: ReadonlyMap<string, BuildOutput>;
+}
+
+/** The number of tries to find a machine whose memory is really free. */
+const maxAttempts = 8;
+/** This only decides whether a failure gets a hint. */
+const mentionsCompiler = /gyp|\b(?:gcc|cc|make|compiler)\b|[gc]\+\+/;
+
+/** Returns a key that each output gets, which records where the project's build cache is. */
+export function builtOnKey(project: string, machine: string): string {
+  return hash('sha256', JSON.stringify(['built on', project, machine]));
+}
+
+/**
+ * Builds on a machine, and stores the outputs in the cluster under their keys. No unit changes.
+ * @returns the stored outputs by their keys
+ * @throws {CommandFailedError | FileSourceError}
+ */
+export async function runBuild(
+  context: BuilderContext,
+  job: BuildJob,
+): Promise<Map<string, LocalBundle>> {
+  const { client, terminal } = context;
+  const { project, architecture, settings, variables, files } = job;
+  const needs = { project, architecture, memoryBytes: settings.memoryBytes };
+  const machines = await client.machines();
+  const measured = new Map<string, number>();
+  await destroyAbandonedBuilders(client, project, true);
+
+  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+    const place = chooseBuildMachine(machines, needs, measured);
+    if (attempt === 1) await store(context, job.inputs);
+    const hiddenVariables = variables.fingerprint === null ? null : variables.hidden;
+    const spec = { ...place, project, timeoutMs: settings.timeoutMs, files, hiddenVariables };
+
+    const beganAt = performance.now();
+    const result = await buildOn(context, job, spec);
+    if (typeof result !== 'number') {
+      const took = formatTimeSpan(Math.max(1000, performance.now() - beganAt));
+      terminal.printError(
+        escapeControls(`Built ${project} on ${place.machine.hostname} in ${took}.`),
+      );
+      return result;
+    }
+    measured.set(place.machine.id, usableMemory(result));
+  }
+  throw new CommandFailedError(
+    `no machine has enough free memory for the build: ${buildInCiAdvice}`,
+  );
+}
+
+/** @returns the outputs, or the machine's available memory if that is less than the limit */
+function buildOn(
+  context: BuilderContext,
+  job: BuildJob,
+  spec: BuilderSpec,
+): Promise<Map<string, LocalBundle> | number> {
+  const { client, terminal } = context;
+  const { project, settings } = job;
+  let needsCompiler = false;
+  const log = (line: string): void => {
+    needsCompiler ||= mentionsCompiler.test(line);
+    terminal.printError(`  ${line}`);
+  };
+
+  return withBuilder(context, spec, log, async (channel) => {
+    // systemd has read the variables by now. A new one would not have been hidden from the build.
+    const variables = await readBuildVariables(client, project, settings.variables);
+    if (!isDeepStrictEqual(variables, job.variables))
+      throw new CommandFailedError(`the variables of ${project} have just changed: apply again`);
+
+    const [first, available] = await channel.request('prepare', []);
+    if (first === 'no-memory') return Number(available);
+    terminal.printError(escapeControls(headingOf(job, spec)));
+    const [code = '', ...details] = await channel.request('build', [settings.command]);
+    if (code === 'done') return storeOutputs(context, job, spec, channel);
+
+    await channel.end();
+    throw new CommandFailedError(escapeControls(failureText(spec, code, details, needsCompiler)));
+  });
+}
+
+function headingOf(
+  { project, variables }: BuildJob,
+  { machine, memoryBytes }: BuilderSpec,
+): string {
+  const passed = variables.passed.length === 0 ? '' : `, and ${variables.passed.join(', ')}`;
+  return `Building ${project} on ${machine.hostname}, with up to ${formatBytes(memoryBytes)} of memory${passed}:`;
+}
+
+function failureText(
+  { machine: { hostname }, memoryBytes }: BuilderSpec,
+  code: string,
+  [status, ...missing]: readonly string[],
+  needsCompiler: boolean,
+): string {
+  if (code === 'no-disk')
+    return `${hostname} has too little disk space for the build: free some, or ${buildInCiAdvice}`;
+  if (code === 'out-of-memory')
+    return `the build needs more than ${formatBytes(memoryBytes)} of memory: raise "memory:" under "build:" in muster.yaml, or ${buildInCiAdvice}`;
+
+  const failure = `the build has failed with status ${status}`;
+  if (!needsCompiler || missing.length === 0) return failure;
+  return `${failure}. It seems to need a compiler, and ${hostname} lacks ${missing.join(', ')}: run "musterctl setup ${hostname} --install ${missing.join(',')}"`;
+}
+
+async function storeOutputs(
+  context: BuilderContext,
+  { project, outputs }: BuildJob,
+  { machine }: BuilderSpec,
+  channel: BuilderChannel,
+): Promise<Map<string, LocalBundle>> {
+  // All outputs are checked first, so that a refused build stores none of them.
+  const listed = [];
+  for (const [key, output] of outputs) {
+    const manifest = await readOutputManifest(channel, output, cacheDirectoryOf(project));
+    listed.push({ ...output, key, manifest });
+  }
+
+  const stored = new Map<string, LocalBundle>();
+  for (const { key, path, label, manifest } of listed) {
+    const read = storedFileReader(context.client, manifest);
+    const bundle = { manifest, label, read, downloads: [builtOnKey(project, machine.id), key] };
+    const pack: LocalBundle['pack'] = async (files) => {
+      await channel.request('send', [path, ...files.map((file) => file.path)]);
+      return channel.data();
+    };
+    await store(context, [{ ...bundle, pack }]);
+    stored.set(key, bundle);
+  }
+  return stored;
+}
+
+function store(context: BuilderContext, bundles: readonly LocalBundle[]): Promise<void> {
+  // The summary goes to `print`. It is left out, because the plan says which files change.
+  const terminal = { ...context.terminal, print: () => {} };
+  const sender: UploadContext = { ...context, terminal, isText: true };
+  const byDigest = new Map(bundles.map((bundle) => [bundle.manifest.digest, bundle]));
+  return uploadBundlesThenStore(sender, byDigest, async () => {});
+}

@@ -1,0 +1,49 @@
+import type { CommandContext } from '../connection/context.ts';
+import { runInterruptibly } from '../progress/until-interrupted.ts';
+import { applyProject } from './apply-project.ts';
+import { throwUnitErrors } from './plan-project.ts';
+import type { DesiredProject } from './plan-project.ts';
+import { readDesiredProject } from './project-change.ts';
+import type { ApplyOptions } from './project-options.ts';
+
+/**
+ * Applies directories, and first builds what the cluster lacks.
+ *
+ * Before a build, the plan is made as `plan` makes it, with a hash of the build's inputs in place of
+ * each output. So a refusal comes before minutes of building, and `--plan ID` approves the inputs.
+ */
+export async function applyDirectories(
+  context: CommandContext,
+  paths: readonly string[],
+  options: ApplyOptions,
+): Promise<void> {
+  const read = (mayBuild: boolean) => readDesiredProject(context, paths, { ...options, mayBuild });
+  const { plan: approved, ...others } = options;
+  const planned = await read(approved === undefined);
+  if (!planned.unbuilt?.size || (await acceptedBase(context, planned, approved)) === null)
+    return applyProject(context, planned, options);
+
+  // Images are built while the directories are read, so an approved plan needs a second reading.
+  let built = approved === undefined ? planned : await read(true);
+  await runInterruptibly(async (signal) => {
+    built = (await built.build?.(signal)) ?? built;
+  });
+  if (approved === undefined) return applyProject(context, built, options);
+
+  const base = await acceptedBase(context, planned, approved);
+  if (base === null) return applyProject(context, planned, options);
+  const request = { ...built.request, base };
+  return applyProject(context, { ...built, request }, { ...others, yes: true });
+}
+
+/** Returns the project's revision, or null if `applyProject` would refuse the plan, and say why. */
+async function acceptedBase(
+  { connect, terminal }: CommandContext,
+  { project, request, locator }: DesiredProject,
+  approved: string | undefined,
+): Promise<number | null> {
+  const { id, base, refusals } = await connect()
+    .planProject(project, request)
+    .catch((error: unknown) => throwUnitErrors(terminal, locator, error));
+  return refusals.length === 0 && (approved ?? id) === id ? base : null;
+}
