@@ -13,6 +13,7 @@ import { FileSourceReader } from '../files/source-reader.ts';
 import type { FileSourceOptions } from '../files/source-reader.ts';
 import { TransferProgress } from '../files/transfer-progress.ts';
 import { nullIfForbidden } from '../files/upload-bundles.ts';
+import type { Terminal } from '../output/terminal.ts';
 import { readBuildSources } from './build-sources.ts';
 import type { BuildSources } from './build-sources.ts';
 import { noVariables, readBuildVariables } from './build-variables.ts';
@@ -55,7 +56,6 @@ export class ProjectBuild implements BuildOutputs {
   readonly #fetched = new Map<Digest, Promise<LocalBundle | null>>();
   readonly #problems: DirectoryProblem[] = [];
   readonly #warnings: DirectoryProblem[] = [];
-  readonly #printed = new Set<string>();
   #sources: BuildSources | null = null;
   #toolsText = '';
   #variables: Promise<BuildVariables | null> | undefined;
@@ -64,7 +64,7 @@ export class ProjectBuild implements BuildOutputs {
   private constructor(request: BuildRequest, options: FileSourceOptions) {
     this.#request = request;
     this.#reader = new FileSourceReader(options);
-    this.#options = { ...options, reader: this.#reader };
+    this.#options = { ...options, reader: this.#reader, terminal: warningOnce(options.terminal) };
   }
 
   /** Reads the build's local inputs. The binder reports what is wrong with them. */
@@ -80,14 +80,9 @@ export class ProjectBuild implements BuildOutputs {
     return build;
   }
 
-  /** Returns the binder for the project's units. After `run`, it does not repeat the warnings. */
+  /** Returns the binder for the project's units. */
   newBinder(): XFilesDigestWriter {
-    const { terminal } = this.#options;
-    const printError = (line: string): void => {
-      if (!this.#printed.has(line)) terminal.printError(line);
-      this.#printed.add(line);
-    };
-    const options = { ...this.#options, outputs: this, terminal: { ...terminal, printError } };
+    const options = { ...this.#options, outputs: this };
     return new XFilesDigestWriter(options, { problems: this.#problems, warnings: this.#warnings });
   }
 
@@ -263,4 +258,14 @@ export class ProjectBuild implements BuildOutputs {
       if (text !== null) digests.push(...bundlesNamedIn((await client.unit(name))?.file ?? ''));
     return digests;
   }
+}
+
+/** The units are read before and after a build, and it makes several uploads, with the same warnings. */
+function warningOnce(terminal: Terminal): Terminal {
+  const printed = new Set<string>();
+  const printError = (line: string): void => {
+    if (!printed.has(line)) terminal.printError(line);
+    if (line.startsWith('warning: ')) printed.add(line);
+  };
+  return { ...terminal, printError };
 }

@@ -7,7 +7,6 @@ import { CommandFailedError } from '../args/errors.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { storedFileReader } from '../files/source-reader.ts';
 import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
-import type { UploadContext } from '../files/upload-bundles.ts';
 import { readBuildVariables } from './build-variables.ts';
 import type { BuildVariables } from './build-variables.ts';
 import type { BuilderChannel } from './builder-channel.ts';
@@ -60,7 +59,7 @@ export async function runBuild(
 
   for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
     const place = chooseBuildMachine(machines, needs, measured);
-    if (attempt === 1) await store(context, job.inputs);
+    if (attempt === 1) await storeQuietly(context, job.inputs);
     const hiddenVariables = variables.fingerprint === null ? null : variables.hidden;
     const spec = { ...place, project, timeoutMs: settings.timeoutMs, files, hiddenVariables };
 
@@ -115,7 +114,8 @@ function headingOf(
   { project, variables }: BuildJob,
   { machine, memoryBytes }: BuilderSpec,
 ): string {
-  const passed = variables.passed.length === 0 ? '' : `, and ${variables.passed.join(', ')}`;
+  const passed =
+    variables.passed.length === 0 ? '' : ` and the variables ${variables.passed.join(', ')}`;
   return `Building ${project} on ${machine.hostname}, with up to ${formatBytes(memoryBytes)} of memory${passed}:`;
 }
 
@@ -156,16 +156,15 @@ async function storeOutputs(
       await channel.request('send', [path, ...files.map((file) => file.path)]);
       return channel.data();
     };
-    await store(context, [{ ...bundle, pack }]);
+    await storeQuietly(context, [{ ...bundle, pack }]);
     stored.set(key, bundle);
   }
   return stored;
 }
 
-function store(context: BuilderContext, bundles: readonly LocalBundle[]): Promise<void> {
-  // The summary goes to `print`. It is left out, because the plan says which files change.
+/** Leaves out the summary of each upload, because the plan says which files change. */
+function storeQuietly(context: BuilderContext, bundles: readonly LocalBundle[]): Promise<void> {
   const terminal = { ...context.terminal, print: () => {} };
-  const sender: UploadContext = { ...context, terminal, isText: true };
   const byDigest = new Map(bundles.map((bundle) => [bundle.manifest.digest, bundle]));
-  return uploadBundlesThenStore(sender, byDigest, async () => {});
+  return uploadBundlesThenStore({ ...context, terminal, isText: true }, byDigest, async () => {});
 }

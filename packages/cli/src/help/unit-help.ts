@@ -96,7 +96,7 @@ export const projectHelp = {
   },
   plan: {
     details:
-      'It lists new units with their machines, restarts with their reasons, removed units, and changes that were made by hand. It warns of hosts that would lose their route or proxy. Nothing is stored. The exit status is 1 if an apply would be refused.',
+      'It lists new units with their machines, restarts with their reasons, removed units, and changes that were made by hand. It warns of hosts that would lose their route or proxy. Nothing is built or stored. The exit status is 1 if an apply would be refused.',
     examples: [
       ['plan units production', 'compares a directory and a layer over it with the cluster'],
       [
@@ -107,11 +107,12 @@ export const projectHelp = {
   },
   apply: {
     details:
-      'It shows the plan and asks; without a terminal it needs --yes or --plan. Changed instances get a rolling update, which stops at the first failure. It waits until the rollout is done, or stuck (exit status 1), even if there was nothing new to store. Ctrl-C and --timeout end the waiting, not the rollout, and the cluster carries out --atomic even then.',
+      'If muster.yaml has "build:" and the sources are new, it first builds them on a machine. It shows the plan and asks; without a terminal it needs --yes or --plan. Changed instances get a rolling update, which stops at the first failure. It waits until the rollout is done, or stuck (exit status 1), even if there was nothing new to store. Ctrl-C and --timeout end the waiting, not the rollout, and the cluster carries out --atomic even then.',
     examples: [
       ['apply units', 'shows the plan, asks, and carries it out'],
       ['apply --yes --prune units', 'does not ask, and destroys units whose files are gone'],
       ['apply --yes --atomic units', 'returns to the last completed revision if a unit fails'],
+      ['apply --rebuild units', 'builds again, although the sources have not changed'],
       ['apply compose.yaml', 'runs the services of a Compose file on one machine'],
       ['apply --env staging units', 'deploys the directory again, with the prefix staging-'],
       ['apply --plan 8d1f03a units', 'carries out the plan that was reviewed, or nothing'],
