@@ -14,7 +14,7 @@ import { writeUnits } from '../units/write-units.ts';
 import type { ClaimedOperation } from './claimed-operation.ts';
 import type { DataMachines } from './machines.ts';
 import { planDataRestore } from './plan-data-restore.ts';
-import { storedUnitFile, withoutOperationOf } from './request-operation.ts';
+import { forWayBack, storedUnitFile, withoutOperationOf } from './request-operation.ts';
 
 export interface DataOperationContext
   extends LiveStateOptions, Pick<ControlContext, 'explainer' | 'clock'> {
@@ -44,7 +44,14 @@ export function leaderCluster(task: OperationTask): DataCluster {
     dataMovePlan: async (name, machine) =>
       planDataMove(withoutOwnRecord(), explainer, { name, machine }),
     dataRestorePlan: async (name, machine) =>
-      planDataRestore(withoutOwnRecord(), explainer, name, machine),
+      planDataRestore(
+        machine === operation.record.original?.machine
+          ? forWayBack(view.snapshot(), operation.record)
+          : withoutOwnRecord(),
+        explainer,
+        name,
+        machine,
+      ),
     writeUnits: async (requests) => {
       const results = await operation.write((units) =>
         writeUnits({ ...context, units, isDataOperation: true }, requests, originOf(task)),

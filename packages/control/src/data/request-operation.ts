@@ -178,6 +178,16 @@ export function withoutOperationOf(snapshot: ClusterSnapshot, unit: string): Clu
   return { ...snapshot, dataOperations };
 }
 
+/** Returns the snapshot for planning a unit's return to its old data, which no cordon prevents. */
+export function forWayBack(
+  snapshot: ClusterSnapshot,
+  { unit, original }: Pick<DataOperationState, 'unit' | 'original'>,
+): ClusterSnapshot {
+  const maintenance = new Map(snapshot.maintenance);
+  if (original !== undefined) maintenance.delete(original.machine);
+  return { ...withoutOperationOf(snapshot, unit), maintenance };
+}
+
 /** musterctl may still reach a machine without a TCP listener, through that machine's socket. */
 export function assertLeaderReaches(
   { machines, leader }: ClusterSnapshot,

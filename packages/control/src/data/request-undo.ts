@@ -8,9 +8,9 @@ import { planDataRestore } from './plan-data-restore.ts';
 import {
   assertLeaderReaches,
   busyText,
+  forWayBack,
   storeOperation,
   unfinishedError,
-  withoutOperationOf,
 } from './request-operation.ts';
 import type { StoredOperation } from './request-operation.ts';
 
@@ -47,7 +47,7 @@ export function requestDataUndo(
       );
     assertFeatureSupported(snapshot, 'dataUndo');
     const { units } = planDataRestore(
-      withoutOperationOf(snapshot, unit),
+      forWayBack(snapshot, stored),
       writer.explainer,
       unit,
       original.machine,

@@ -10,14 +10,15 @@ export const cordonConstraint: Constraint = {
   reject: ({ name, confinedIn, requirements }, { id, maintenance, machine }, { snapshot }) => {
     const { lostAddress } = machine;
     if (maintenance === null && lostAddress === undefined) return null;
-    // The helper of `move --with-data` has to reach the data on a drained machine.
+    // The helper of a move or restore has to reach the data on a drained machine.
     const isHelper =
-      name.startsWith(dataMoveHelperPrefix) || name.startsWith(dataOperationHelperPrefix);
-    if (isHelper && requirements.isGlobal && !confinedIn) return null;
+      name.startsWith(dataOperationHelperPrefix) ||
+      (name.startsWith(dataMoveHelperPrefix) && requirements.isGlobal);
+    if (isHelper && !confinedIn) return null;
     const { cordon: by, task } = maintenance ?? {};
     const isDrained = task !== undefined;
     if (hasPlace(snapshot, name, id) || isGoingBack(snapshot, name, id)) return null;
-    if (isInherited(snapshot, name, id)) return null;
+    if (isInherited(snapshot, name, id) || hasOldData(snapshot, name, id)) return null;
     if (!isDrained && hasJustFailed(snapshot, name, id)) return null;
     if (lostAddress !== undefined) return { reason: `it no longer has its address ${lostAddress}` };
     if (by !== undefined) {
@@ -46,6 +47,16 @@ function isInherited({ pins }: ClusterSnapshot, name: string, machine: string): 
 function isGoingBack({ moves }: ClusterSnapshot, name: string, machine: string): boolean {
   return (moves?.moves ?? []).some(({ units, to, asker, failedOn }) => {
     return asker.type === 'user' && failedOn.length > 0 && to === machine && units.includes(name);
+  });
+}
+
+/**
+ * Whether a move or restore is under way, and the unit had its data on this machine before. Users
+ * often cordon a machine and then move its data away, so the cordon must not block the way back.
+ */
+function hasOldData({ dataOperations }: ClusterSnapshot, name: string, machine: string): boolean {
+  return [...dataOperations.values()].some(({ original, result, units }) => {
+    return result === undefined && original?.machine === machine && units.includes(name);
   });
 }
 

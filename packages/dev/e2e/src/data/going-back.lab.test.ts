@@ -71,6 +71,15 @@ async function withFiles<T>(machine: number, names: string, work: () => Promise<
   }
 }
 
+async function whileCordoned<T>(machine: number, work: () => Promise<T>): Promise<T> {
+  await ctl(`cordon ${nameOf(machine)}`);
+  try {
+    return await work();
+  } finally {
+    await ctl(`uncordon ${nameOf(machine)}`);
+  }
+}
+
 beforeAll(async () => {
   cluster = await Cluster.up(2, { ...longLease, system: 'podman', storage: true }, lab);
   for (const machine of [1, 2]) await putFiles(lab, machine, { '/srv/program': program });
@@ -97,9 +106,9 @@ describe.each([
     expect(await ctl('data status')).toMatch(new RegExp(`${unit}.service .* failed: `));
   });
 
-  test('a unit that fails on its new machine goes back, and its log is shown', async () => {
+  test('a unit that fails on its new machine goes back despite a cordon, and its log is shown', async () => {
     const said = await withFiles(2, 'unfit', () =>
-      failure(`move --with-data ${unit} ${nameOf(2)}`),
+      whileCordoned(1, () => failure(`move --with-data ${unit} ${nameOf(2)}`)),
     );
     expect(said).toContain('these data need another version');
     expect(said).toContain(`${unit}.service is back on ${nameOf(1)}`);
@@ -116,15 +125,17 @@ describe.each([
 });
 
 describe('[nightly]', () => {
-  test('a restore on another machine goes back to the first one', async () => {
+  test('a restore on another machine goes back to the first one, despite a cordon', async () => {
     const restore = `data restore --yes --to ${nameOf(2)} db`;
-    expect(await withFiles(2, 'unfit', () => failure(restore))).toContain('another version');
-    await expectRunning('db', 1, 'newest');
+    await whileCordoned(1, async () => {
+      expect(await withFiles(2, 'unfit', () => failure(restore))).toContain('another version');
+      await expectRunning('db', 1, 'newest');
 
-    await ctl(restore);
-    await expectRunning('db', 2, 'saved');
-    await ctl('data undo --yes db');
-    await expectRunning('db', 1, 'newest');
+      await ctl(restore);
+      await expectRunning('db', 2, 'saved');
+      await ctl('data undo --yes db');
+      await expectRunning('db', 1, 'newest');
+    });
   });
 
   test('a unit that has written on its new machine stays, and the printed command takes it back', async () => {
