@@ -1,4 +1,4 @@
-import { CredentialNotSetError, StoreUnavailableError } from '@muster/core';
+import { CredentialNotSetError, ImagePullError, StoreUnavailableError } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
 import { isRunningOrChanging } from './predicates.ts';
 import { readDependencies } from './unit-options.ts';
@@ -115,6 +115,7 @@ function withOutcome(error: Error, { loaded, fileHash }: UnitInput): Error {
   if (error instanceof StoreUnavailableError || fileHash === null || !isRunningOrChanging(loaded))
     return error;
   const message = `${error.message}. It runs on as it was`;
+  if (error instanceof ImagePullError) return new ImagePullError(message);
   if (error instanceof FilesNoSpaceError) return new FilesNoSpaceError(message);
   if (error instanceof FilesUnavailableError) return new FilesUnavailableError(message);
   return error instanceof CredentialNotSetError

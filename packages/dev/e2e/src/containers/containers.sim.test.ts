@@ -112,6 +112,18 @@ describe('new content for a running container', () => {
     expect([(await state())?.problem, jobs()]).toEqual([null, ['start web.service']]);
   });
 
+  test('is pulled every ten minutes in the end, until the registry has it', async () => {
+    await cluster.write('web.service', web('9'));
+    await cluster.clock.advance(20 * 60_000);
+    const before = podman.pulls;
+    await cluster.clock.advance(30 * 60_000);
+    expect(podman.pulls - before).toBe(3);
+
+    podman.registry.set('web:9', 100);
+    await cluster.clock.advance(11 * 60_000);
+    expect(jobs()).toEqual(['start web.service', 'restart web.service']);
+  });
+
   test('does not stop it when podman is missing for a time', async () => {
     await cluster.machine(1).kill(1_000);
     cluster.machine(1).containers = undefined;
