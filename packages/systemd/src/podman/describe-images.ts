@@ -97,11 +97,12 @@ async function pullNewest(
       const all = RepoDigests.map((each) => each.replace(/.*@/, ''));
       // `Digest` stands for one architecture, so that of the index comes first.
       const known = [...all.filter((each) => each !== Digest), Digest];
-      const digests = new Set([...known.filter((each) => each === pinned), ...known]);
+      const candidates = [...new Set([...known.filter((each) => each === pinned), ...known])];
+      const digests = await withCurrentIndexFirst(store, image, candidates, Digest);
       reference = await pullFirst(
         store,
         image,
-        [...digests].map((each) => `${repository}@${each}`),
+        digests.map((each) => `${repository}@${each}`),
       );
       return reference;
     } finally {
@@ -109,6 +110,35 @@ async function pullNewest(
     }
   });
   return { ...(await inspect(store, image, reference)), Digest: reference.replace(/.*@/, '') };
+}
+
+/**
+ * podman keeps the digest of each index from which it has pulled an image, and does not say which
+ * came last. If only the images for other processors have changed, it has several. So this compares
+ * their contents with the index that the tag names now. It keeps the order if podman cannot show
+ * that, as for a tag without an index.
+ * @param ofImage - the digest that stands for this machine's architecture alone
+ */
+async function withCurrentIndexFirst(
+  { podman }: ImageStore,
+  { source, globalArgs, pullArgs }: NeededImage,
+  digests: readonly string[],
+  ofImage: string,
+): Promise<readonly string[]> {
+  const indexes = digests.filter((each) => each !== ofImage);
+  if (indexes.length < 2) return digests;
+
+  const login = pullArgs.filter((each) => /^--(?:authfile|tls-verify)=/.test(each));
+  const read = (name: string) =>
+    podman(...globalArgs, 'manifest', 'inspect', ...login, '--', name).catch(() => null);
+  const current = await read(source);
+  if (current === null) return digests;
+
+  for (const digest of indexes) {
+    if ((await read(`${imageRepositoryOf(source)}@${digest}`)) === current)
+      return [digest, ...digests.filter((each) => each !== digest)];
+  }
+  return digests;
 }
 
 /** podman also lists digests from other registries, so only a pull shows which one all machines can get. */
