@@ -97,7 +97,7 @@ test('podman is found when it is installed, and asked for its version once', asy
 test('units with the same image share the question and the pull', async () => {
   fake('systemd-run', 'exit 0');
   await Promise.all([provide('missing'), provide('missing'), provide('missing')]);
-  expect(calls()).toEqual(['podman', 'systemd-run']);
+  expect(calls()).toEqual(['podman', 'systemd-run', 'podman']);
 });
 
 test('Pull= decides whether an image on the machine is enough when pulls fail', async () => {
@@ -106,6 +106,51 @@ test('Pull= decides whether an image on the machine is enough when pulls fail', 
   fake('podman', 'exit 0');
   for (const policy of ['never', 'missing', 'newer']) await provide(policy);
   await expect(provide('always')).rejects.toThrow('cannot pull web:1');
+});
+
+describe('an image for another processor', () => {
+  const refusal = {
+    code: 'image-pull',
+    message: expect.stringContaining('is for mips64 processors'),
+  };
+  /** podman has the image `new` once it is pulled. A container of the given image is running. */
+  const fakePodman = (running = ''): void =>
+    fake(
+      'podman',
+      `case $1 in
+        image) cat '${directory}/image' ;;
+        ps) echo ${running} ;;
+        container) echo '[{"Image":"${running}"}]' ;;
+      esac`,
+    );
+  const pulls = (architecture: string): void =>
+    fake('systemd-run', `echo new ${architecture} >'${directory}/image'`);
+
+  test('counts as a failed pull, until its tag is corrected', async () => {
+    fakePodman();
+    pulls('mips64');
+    await expect(provide('missing')).rejects.toMatchObject(refusal);
+    await expect(provide('missing')).rejects.toMatchObject(refusal);
+    pulls(process.arch.replace('x64', 'amd64'));
+    await provide('missing');
+  });
+
+  test('is accepted if the unit names its platform', async () => {
+    fakePodman();
+    pulls('mips64');
+    await expect(provide('missing\nPodmanArgs=--platform linux/mips64')).resolves.toBeUndefined();
+  });
+
+  test('that the machine has already may start, but replaces no running image', async () => {
+    writeFileSync(join(directory, 'image'), 'new mips64');
+    for (const running of ['', 'new']) {
+      fakePodman(running);
+      await provide('missing');
+      await provide('newer');
+    }
+    fakePodman('old');
+    await expect(provide('missing')).rejects.toMatchObject(refusal);
+  });
 });
 
 describe('an image with a VOLUME', () => {

@@ -1,6 +1,12 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
-import { Mutex, neededImages, parseUnitFile, quadletGeneratorPaths } from '@muster/core';
+import {
+  ImagePullError,
+  Mutex,
+  neededImages,
+  parseUnitFile,
+  quadletGeneratorPaths,
+} from '@muster/core';
 import type {
   ContainerRuntime,
   ImageDescription,
@@ -19,6 +25,7 @@ import { describeImages } from './describe-images.ts';
 import { withEnvironmentAliases } from './environment-aliases.ts';
 import { runQuadletGenerator } from './generator.ts';
 import { withImageCheck } from './image-check.ts';
+import { foreignImageProblem } from './image-platform.ts';
 import { ImagePuller, pullFailureReason } from './image-pulls.ts';
 import { assertComposeVolumesListed, inspectContainer } from './inspect-container.ts';
 import { PodmanError } from './podman-error.ts';
@@ -35,6 +42,12 @@ interface PodmanOptions extends ManagerContext {
   readonly generatorPaths?: readonly string[];
   /** Without this, pulled images are neither recorded nor removed. */
   readonly cleanup?: PulledImagesOptions;
+}
+
+interface LocalImage {
+  readonly id: string;
+  /** As in the OCI specification, such as `amd64`. */
+  readonly architecture: string;
 }
 
 /** The podman of this machine. It need not be installed. */
@@ -55,8 +68,10 @@ export class Podman implements ContainerRuntime, ImageInspector {
   readonly #loads = new Mutex();
   /** Serializes descriptions with `pull`, because each moves a tag for a moment. */
   readonly #descriptions = new Mutex();
-  /** The running `podman image exists` calls, whose result all units with that image share. */
-  readonly #questions = new Map<string, Promise<boolean>>();
+  /** The running `podman image inspect` calls, whose result all units with that image share. */
+  readonly #questions = new Map<string, Promise<LocalImage | null>>();
+  /** The images that were refused after their pull, because they are for another processor. */
+  readonly #foreignIds = new Set<string>();
 
   constructor(options: PodmanOptions) {
     const { signal } = this.#closed;
@@ -100,25 +115,28 @@ export class Podman implements ContainerRuntime, ImageInspector {
     const specifiers = pathSpecifierValues(this.#options);
     for (const image of neededImages(parseUnitFile(text), unit, specifiers)) {
       const { source, policy } = image;
-      if (source === storedImage?.name) {
-        if (await this.#has(image)) continue;
-        onPull(source);
-        const options = { ...this.#command, timeoutMs: Infinity };
-        await this.#loads.run(() => loadBundledImage(storedImage, image.globalArgs, options));
-        continue;
-      }
-      if (policy !== 'always' && policy !== 'newer' && (await this.#has(image))) continue;
-      if (policy === 'never') {
+      const isBundled = source === storedImage?.name;
+      const found = await this.#find(image);
+      const problem = found && (await this.#problemOfPresent({ unit, text }, image, found));
+      const isUsable = found !== null && problem === null;
+      if (isUsable && (isBundled || (policy !== 'always' && policy !== 'newer'))) continue;
+      if (policy === 'never' && !isBundled) {
         throw new PodmanError(
-          `${source} is not on this machine, and Pull=never forbids to pull it`,
+          problem ?? `${source} is not on this machine, and Pull=never forbids to pull it`,
         );
       }
+
       onPull(source);
-      try {
-        await this.#track(image, () => this.#pulls.pull(image, signal));
-      } catch (error) {
-        if (policy === 'always' || !(await this.#has(image))) throw error;
+      if (isBundled) {
+        const options = { ...this.#command, timeoutMs: Infinity };
+        await this.#loads.run(() => loadBundledImage(storedImage, image.globalArgs, options));
+      } else {
+        // An image for another processor is pulled again, because its tag may have been corrected.
+        await this.#track(image, () => this.#pulls.pull(image, signal)).catch(async (error) => {
+          if (policy === 'always' || (await this.#find(image)) === null) throw error;
+        });
       }
+      await this.#assertRunnable(image, isUsable ? found.id : null);
     }
     await assertComposeVolumesListed(unit, text, (...args) => this.#run(args));
   }
@@ -134,7 +152,7 @@ export class Podman implements ContainerRuntime, ImageInspector {
           directory: this.#options.directory,
           specifiers: pathSpecifierValues(this.#options),
           podman: (...args) => this.#run(args),
-          has: (image) => this.#has(image),
+          has: async (image) => (await this.#find(image)) !== null,
           pull: (image) => this.#pulls.pull(image, signal),
           track: (image, pulls) => this.#track(image, pulls),
         },
@@ -158,14 +176,47 @@ export class Podman implements ContainerRuntime, ImageInspector {
     return this.#queries.run(() => runPodman(args, this.#command));
   }
 
-  /** Returns whether podman has the image. False on an error, which the next pull then reports. */
-  #has({ name, globalArgs }: NeededImage): Promise<boolean> {
-    const command = ['podman', ...globalArgs, 'image', 'exists', '--', name];
+  /**
+   * Returns why an image that the machine has already must not be used, or null.
+   *
+   * Some images name the wrong architecture and run all the same, and earlier versions of muster
+   * have started them. So the name counts only if a pull has been refused for it, or if the image
+   * would replace another one that is running.
+   */
+  async #problemOfPresent(
+    source: Pick<QuadletSource, 'unit' | 'text'>,
+    image: NeededImage,
+    { id, architecture }: LocalImage,
+  ): Promise<string | null> {
+    const problem = foreignImageProblem(image, architecture);
+    if (problem === null || this.#foreignIds.has(id)) return problem;
+    const running = await this.inspect(source);
+    return running === undefined || running.imageId === id ? null : problem;
+  }
+
+  /** Checks an image after its pull. @param acceptedId - the image before, if that was usable */
+  async #assertRunnable(image: NeededImage, acceptedId: string | null): Promise<void> {
+    const found = await this.#find(image);
+    if (found === null || found.id === acceptedId) return;
+    const problem = foreignImageProblem(image, found.architecture);
+    if (problem === null) return;
+    this.#foreignIds.add(found.id);
+    throw new ImagePullError(problem);
+  }
+
+  /** Returns the image if podman has it. Null on an error, which the next pull then reports. */
+  #find({ name, globalArgs }: NeededImage): Promise<LocalImage | null> {
+    const format = '--format={{.Id}} {{.Architecture}}';
+    const command = ['podman', ...globalArgs, 'image', 'inspect', format, '--', name];
     const key = JSON.stringify(command);
     const answer =
       this.#questions.get(key) ??
       this.#turns
-        .run(async () => (await runProgram(command, this.#command)).status === 0)
+        .run(async () => {
+          const { status, stdout } = await runProgram(command, this.#command);
+          const [id = '', architecture = ''] = stdout.trim().split(' ');
+          return status === 0 ? { id, architecture } : null;
+        })
         .finally(() => this.#questions.delete(key));
     this.#questions.set(key, answer);
     return answer;
