@@ -29,7 +29,7 @@ export interface BuildRequest {
   /** The directories of unit files, and their units. */
   readonly layers: readonly string[];
   readonly units: readonly DirectoryUnit[];
-  /** Whether stored outputs are ignored. */
+  /** Whether stored outputs and the machine's cache are ignored. */
   readonly rebuild: boolean;
 }
 
@@ -140,14 +140,14 @@ export class ProjectBuild implements BuildOutputs {
   async run(signal: AbortSignal): Promise<void> {
     const client = this.#options.connect?.();
     if (client === undefined) throw new Error('a build needs a cluster');
-    const { project, settings } = this.#request;
+    const { project, settings, rebuild } = this.#request;
     const context = { client, signal, terminal: this.#options.terminal };
     const variables = (await this.#readVariables(client)) ?? noVariables;
     try {
       for (const architecture of new Set(this.unbuilt.values())) {
         const outputs = this.#outputs.get(architecture) ?? new Map();
         const inputs = await this.#builderFiles(architecture);
-        const job = { project, architecture, settings, variables, outputs, ...inputs };
+        const job = { project, architecture, settings, variables, rebuild, outputs, ...inputs };
         for (const [key, bundle] of await runBuild(context, job)) this.#built.set(key, bundle);
       }
     } catch (cause) {

@@ -24,6 +24,8 @@ export interface BuildJob {
   readonly architecture: string;
   readonly settings: BuildSettings;
   readonly variables: BuildVariables;
+  /** Whether the build starts with an empty cache. */
+  readonly rebuild: boolean;
   /** The `Files=` lines of the builder with their `[X-Files]`, and the bundles that they name. */
   readonly files: readonly UnitOption[];
   readonly inputs: readonly LocalBundle[];
@@ -94,13 +96,16 @@ function buildOn(
   };
 
   return withBuilder(context, spec, log, async (channel) => {
+    const [first, available] = await channel.request('prepare', []);
+    if (first === 'no-memory') return Number(available);
+
     // systemd has read the variables by now. A new one would not have been hidden from the build.
     const variables = await readBuildVariables(client, project, settings.variables);
     if (!isDeepStrictEqual(variables, job.variables))
       throw new CommandFailedError(`the variables of ${project} have just changed: apply again`);
 
-    const [first, available] = await channel.request('prepare', []);
-    if (first === 'no-memory') return Number(available);
+    // The cache may be what went wrong, as after an install that skipped an optional package.
+    if (job.rebuild) await channel.request('clean', []);
     terminal.printError(escapeControls(headingOf(job, spec)));
     const [code = '', ...details] = await channel.request('build', [settings.command]);
     if (code === 'done') return storeOutputs(context, job, spec, channel);
