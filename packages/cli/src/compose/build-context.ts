@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
 import { compareByCodeUnit, hasUnitType, musterYamlFileName } from '@muster/project-files';
+import { isEnvFile } from '../files/content-checks.ts';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import { isFinderMetadata } from '../files/ignore-rules.ts';
 import { FileSourceError } from '../files/local-bundle.ts';
@@ -36,7 +37,7 @@ export function findDockerfile(folder: string, source: string): string {
  */
 export async function hashBuildContext(
   dockerfile: string,
-): Promise<{ hash: string; hasEnvFile: boolean }> {
+): Promise<{ hash: string; envFiles: string[] }> {
   const context = dirname(dockerfile);
   const ignoreTexts = readIgnoreFiles(dockerfile);
   const ignores = ignoreTexts.map(parseDockerignore);
@@ -61,7 +62,8 @@ export async function hashBuildContext(
     if (type === 'file') for (const piece of read(entry)) sum.update(piece);
   }
 
-  return { hash: sum.digest('hex'), hasEnvFile: entries.some(({ path }) => path === '.env') };
+  const envFiles = entries.filter(({ type, path }) => type === 'file' && isEnvFile(path));
+  return { hash: sum.digest('hex'), envFiles: envFiles.map(({ path }) => path) };
 }
 
 function readIgnoreFiles(dockerfile: string): string[] {

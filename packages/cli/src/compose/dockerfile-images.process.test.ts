@@ -1,3 +1,5 @@
+// needs: git
+import { execFileSync } from 'node:child_process';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createApiClient } from '@muster/client';
 import { writeFiles } from '@muster/project-files/testing';
@@ -73,8 +75,36 @@ test('only apply builds, once for all units, and only if the context has changed
   expect(builds()).toHaveLength(2);
 });
 
+test('--plan approves the context, and --rebuild builds it without the cache', async () => {
+  const planId = async (): Promise<string> =>
+    JSON.parse((await run('plan', '-o', 'json', 'app/units')).out).id;
+  const outdated = await planId();
+  put({ 'main.rb': 'two' });
+  expect(await apply('--plan', outdated)).toMatchObject({ status: 1 });
+  expect(await apply('--plan', await planId())).toMatchObject({ status: 0 });
+  expect(builds()).toHaveLength(1);
+
+  expect(await apply('--rebuild')).toMatchObject({ status: 0 });
+  expect(builds()[1]).toContain('--no-cache');
+});
+
+test('sync points to CI, and apply marks a commit whose context has changed', async () => {
+  const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
+  for (const words of ['init -b main', 'add -A', 'commit -m first'])
+    execFileSync('git', [...identity, ...words.split(' ')], { cwd: `${cli().dir}/app` });
+  expect(await run('sync', '--path', 'units', 'app')).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('sync builds no images: run "musterctl apply" in CI'),
+  });
+  expect(builds()).toEqual([]);
+
+  put({ 'main.rb': 'two' });
+  await apply();
+  expect((await run('rollout', 'history', 'app')).out).toContain('-dirty');
+});
+
 test('a failed build stores nothing, and a .env in the context gets a warning', async () => {
-  put({ Dockerfile: 'FAIL', '.env': 'KEY=sword' });
+  put({ Dockerfile: 'FAIL', '.env.production': 'KEY=sword' });
   expect(await apply()).toMatchObject({
     status: 1,
     err: expect.stringMatching(/secrets of \.env.*podman build failed/s),

@@ -56,7 +56,7 @@ export async function resolveDockerfileImages(
   context: CommandContext,
   selected: SelectedDeployment,
   options: DockerfileOptions,
-): Promise<SelectedDeployment & { builtImages: Map<string, Image> }> {
+): Promise<SelectedDeployment & { builtImages: Map<string, Image>; imageContexts: string[] }> {
   const { project, units } = selected;
   const problems = findDockerfileProblems(units, options.isCommit);
   if (problems.length > 0) throw new DirectoryError(problems);
@@ -83,7 +83,8 @@ export async function resolveDockerfileImages(
   const builtImages = new Map<string, Image>();
   for (const [path, image] of wanted)
     builtImages.set(path, await provideImage(context, project ?? 'app', image, options));
-  return { ...selected, units: replaced, builtImages };
+  const imageContexts = [...wanted.values()].map(({ dockerfile }) => dirname(dockerfile));
+  return { ...selected, units: replaced, builtImages, imageContexts };
 }
 
 const mixedClusterRemedy =
@@ -149,13 +150,13 @@ async function provideImage(
   const { terminal } = context;
   const name = relative('.', image.dockerfile);
   const label = `the image of ${name}`;
-  const { key, hasEnvFile } = await buildKeyOf(image);
+  const { key, envFiles } = await buildKeyOf(image);
 
   const stored = options.rebuild ? null : await findEarlierBuild(context, image, key, label);
   if (stored !== null) return { ...stored, downloads: [key] };
 
-  if (hasEnvFile) {
-    const warning = `warning: ${label} may get the secrets of .env: add that to .dockerignore`;
+  for (const path of envFiles) {
+    const warning = `warning: ${label} may get the secrets of ${path}: add that to .dockerignore`;
     terminal.printError(escapeControls(warning));
   }
   if (!options.mayBuild) {
@@ -165,8 +166,9 @@ async function provideImage(
 
   const flags = [`--file=./${basename(name)}`];
   if (options.rebuild) flags.push('--no-cache', ...(options.pull ? ['--pull'] : []));
-  const service = templateOrName(image.units[0] ?? '').replace(/@?\.service$/, '');
-  const build = { service: service.replace(/[^\w.-]/g, '-'), source: name, flags };
+  // The name becomes the image's tag on this computer.
+  const service = name.slice(-100).match(/\w+/g)?.join('-') ?? 'image';
+  const build = { service, source: name, flags };
   const { folders } = await buildImages(context, project, [
     { ...build, platform: image.platform, context: dirname(image.dockerfile) },
   ]);
@@ -186,8 +188,8 @@ async function provideImage(
 
 async function buildKeyOf({ dockerfile, platform }: WantedImage) {
   try {
-    const { hash: ofFiles, hasEnvFile } = await hashBuildContext(dockerfile);
-    return { key: hash('sha256', JSON.stringify(['Dockerfile', platform, ofFiles])), hasEnvFile };
+    const { hash: ofFiles, envFiles } = await hashBuildContext(dockerfile);
+    return { key: hash('sha256', JSON.stringify(['Dockerfile', platform, ofFiles])), envFiles };
   } catch (cause) {
     const text = `cannot read the context of ${dockerfile}: ${messageOf(cause)}`;
     throw new CommandFailedError(escapeControls(text), { cause });

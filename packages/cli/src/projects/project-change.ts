@@ -47,7 +47,7 @@ export async function readDesiredProject(
   ]);
   const change = await buildDesiredProject(selected, commit, options, { terminal, connect });
   if (commit === null) return change;
-  const sources = change.sourcePaths ?? [];
+  const sources = [...(change.sourcePaths ?? []), ...(selected.imageContexts ?? [])];
   return withCommit(change, await markDirtyIfSourcesChanged(commit, folders[0] ?? '.', sources));
 }
 
@@ -65,6 +65,8 @@ type Deployment = SelectedDeployment &
   Pick<DesiredProject, 'secrets' | 'question'> &
   Pick<FileSourceOptions, 'origin' | 'builtImages'> & {
     readonly build?: Pick<BuildRequest, 'settings' | 'layers'>;
+    /** The folders from which the images of `Image=build:` are built. */
+    readonly imageContexts?: readonly string[];
   };
 
 /**

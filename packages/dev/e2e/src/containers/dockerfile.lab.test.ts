@@ -91,3 +91,12 @@ test('an environment runs the image of production with its own database [nightly
   expect(await apply('--env staging')).not.toContain('Building');
   expect(await sh('curl -fsSk --connect-to ::127.0.0.1: https://staging.shop.test/')).toBe('|1');
 });
+
+test('after --rebuild, each environment keeps the image that it has [nightly]', async () => {
+  await sh("echo 'UPDATE runs SET n = 3' >schema.sql");
+  await apply();
+  await apply('--env staging');
+  expect(await apply('--env staging --rebuild')).toContain('Building');
+  for (const flags of ['', '--env staging'])
+    expect(await sh(`musterctl plan --exit-code ${flags} units`)).toContain('Nothing to do');
+});
