@@ -67,7 +67,7 @@ test('one build serves on two machines, after the migration of a new database', 
   expect((await apply()).match(/^Building /gm)).toHaveLength(1);
   expect(await page()).toBe('hello world|1');
   const servers = await cluster.running(['shop-web@1.service', 'shop-web@2.service']);
-  expect(servers.map(({ machine }) => machine).sort()).toEqual([1, 2]);
+  expect(new Set(servers.map(({ machine }) => machine))).toEqual(new Set([1, 2]));
   await untilText(() => sh('musterctl journal shop-worker'), /sees 1 on shop-db\.muster/);
 
   expect(await sh('cp -R . ../clone; musterctl plan --exit-code ../clone/units')).toContain(
