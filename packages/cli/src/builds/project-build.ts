@@ -35,6 +35,7 @@ export interface BuildRequest {
 
 /** A change of this number makes every project build again. */
 const keyVersion = 1;
+const noDigest = '0'.repeat(64);
 
 /**
  * Answers for the `Files=` sources that a project's build makes.
@@ -86,6 +87,18 @@ export class ProjectBuild implements BuildOutputs {
     return new XFilesDigestWriter(options, { problems: this.#problems, warnings: this.#warnings });
   }
 
+  /** Returns the units with the key of each output in place of its digest, even if it is stored. */
+  async unitsWithKeys(): Promise<DirectoryUnit[]> {
+    const outputs: BuildOutputs = {
+      includes: (source, folder) => this.includes(source, folder),
+      read: async (source, folder) => (await this.#locate(source, folder))?.key ?? noDigest,
+    };
+    const binder = new XFilesDigestWriter({ ...this.#options, outputs });
+    const units: DirectoryUnit[] = [];
+    for (const unit of this.#request.units) units.push(await binder.unit(unit));
+    return units;
+  }
+
   /** The sources, and the units that ship something that is built from them. */
   get shipped(): { bundle: LocalBundle; units: DirectoryUnit[] } | null {
     const units = this.#request.units.filter((unit) =>
@@ -108,19 +121,9 @@ export class ProjectBuild implements BuildOutputs {
     folder: string,
     withMountPoints: (key: string) => string,
   ): Promise<LocalBundle | Digest> {
-    const { source: label } = source;
-    const path = this.#sources?.outputPathOf(folder, label) ?? null;
-    if (path !== null && (source.sha256 !== null || source.unpack !== null)) {
-      throw new FileSourceError(
-        `${label} comes from the build, and takes neither sha256= nor unpack: let the build unpack it`,
-      );
-    }
-    const client = this.#options.connect?.();
-    if (client === undefined || path === null) return '0'.repeat(64);
-
-    const architecture = source.architecture ?? (await this.#onlyArchitecture(client, label));
-    const variables = await this.#readVariables(client);
-    const key = this.#keyOf([architecture, variables?.fingerprint, path]);
+    const located = await this.#locate(source, folder);
+    if (located === null) return noDigest;
+    const { client, architecture, key, path, label } = located;
     getOrCreate(this.#outputs, architecture, () => new Map()).set(key, { path, label });
 
     const ownKey = withMountPoints(key);
@@ -155,6 +158,24 @@ export class ProjectBuild implements BuildOutputs {
       throw new CommandFailedError(escapeControls(cause.message), { cause });
     }
     this.unbuilt.clear();
+  }
+
+  /** Works out which output a source names. Null without a cluster or readable sources. */
+  async #locate(source: FileSource, folder: string) {
+    const { source: label } = source;
+    const path = this.#sources?.outputPathOf(folder, label) ?? null;
+    if (path !== null && (source.sha256 !== null || source.unpack !== null)) {
+      throw new FileSourceError(
+        `${label} comes from the build, and takes neither sha256= nor unpack: let the build unpack it`,
+      );
+    }
+    const client = this.#options.connect?.();
+    if (client === undefined || path === null) return null;
+
+    const architecture = source.architecture ?? (await this.#onlyArchitecture(client, label));
+    const variables = await this.#readVariables(client);
+    const key = this.#keyOf([architecture, variables?.fingerprint, path]);
+    return { client, architecture, key, path, label };
   }
 
   async #readSources(): Promise<void> {

@@ -16,6 +16,7 @@ import {
 } from './builder-unit.ts';
 import type { BuilderSpec } from './builder-unit.ts';
 import builderScript from './builder.sh';
+import { buildInCiAdvice } from './choose-machine.ts';
 
 export interface BuilderContext {
   readonly client: ApiClient;
@@ -77,7 +78,12 @@ async function startBuilder(
   const { project, memoryBytes, timeoutMs } = spec;
   const request = { name: unit, file: builderUnitText(spec), desiredState: 'loaded' } as const;
   const { revision } = await client.writeUnits([request]).catch((cause: unknown) => {
-    if (!(cause instanceof ApiError) || cause.units.length === 0) throw cause;
+    if (!(cause instanceof ApiError)) throw cause;
+    if (cause.status === 403)
+      throw new CommandFailedError(`only an admin can build: ask one, or ${buildInCiAdvice}`, {
+        cause,
+      });
+    if (cause.units.length === 0) throw cause;
     const reasons = cause.units.map(({ reason }) => reason).join('; ');
     throw new CommandFailedError(escapeControls(`the build is refused: ${reasons}`), { cause });
   });

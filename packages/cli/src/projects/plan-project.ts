@@ -26,6 +26,8 @@ export interface DesiredProject {
   readonly unbuilt?: ReadonlySet<string>;
   /** Runs the `build:` of muster.yaml, and returns the project with its outputs. Absent if they are stored. */
   readonly build?: (signal: AbortSignal) => Promise<DesiredProject>;
+  /** With `build:`, returns the units as they are before any build: a function of its inputs alone. */
+  readonly unitsWithBuildKeys?: () => Promise<NonNullable<ProjectApplyRequest['units']>>;
   /** The paths on the disk or in the commit from which the bundles come. */
   readonly sourcePaths?: readonly string[];
   /** A question to ask on a terminal before the usual one. */

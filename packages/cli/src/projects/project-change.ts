@@ -150,7 +150,8 @@ export async function buildDesiredProject(
   const { ProjectBuild } = await import('../builds/project-build.ts');
   const request = { ...directory.build, project, units, rebuild: options.rebuild === true };
   const build = await ProjectBuild.open(request, files);
-  const change = await bindProject(named, flags, files, build);
+  const unitsWithBuildKeys = async () => requestedUnits(await build.unitsWithKeys());
+  const change = { ...(await bindProject(named, flags, files, build)), unitsWithBuildKeys };
   if (build.unbuilt.size === 0) return change;
 
   const run = async (signal: AbortSignal): Promise<DesiredProject> => {

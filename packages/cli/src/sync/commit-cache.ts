@@ -9,7 +9,9 @@ export interface UnitsFromCommit {
   readonly commit: string;
   readonly project: string;
   readonly units: NonNullable<ProjectApplyRequest['units']>;
-  /** The hash of `units`. */
+  /** With `build:`, the units with the keys of the builds in place of their outputs. */
+  readonly inputs?: UnitsFromCommit['units'];
+  /** The hash of `inputs`, or else of `units`. A rebuild must not make an undone commit look new. */
   readonly hash: string;
 }
 
@@ -22,8 +24,7 @@ export class CommitCache {
 
   /** @param settings - the cache key: all options that affect what is read from a commit */
   constructor(settings: unknown) {
-    const [directory = ''] = (process.env['CACHE_DIRECTORY'] ?? '').split(':');
-    this.#file = directory === '' ? null : path.join(directory, `sync-${hashJson(settings)}.json`);
+    this.#file = syncCacheFile(`sync-${hashJson(settings)}.json`);
   }
 
   load(): UnitsFromCommit | null {
@@ -31,7 +32,7 @@ export class CommitCache {
     if (file === null) return null;
     return tryOrNull(() => {
       const content = JSON.parse(readFileSync(file, 'utf8')) as UnitsFromCommit;
-      return content.hash === hashUnits(content.units) ? content : null;
+      return content.hash === hashUnits(content.inputs ?? content.units) ? content : null;
     });
   }
 
@@ -42,6 +43,12 @@ export class CommitCache {
     if (file !== null)
       succeeds(() => writeFileSync(file, JSON.stringify(content), { mode: 0o600 }));
   }
+}
+
+/** Returns a path in the unit's `CacheDirectory=`, or null if it has none. */
+export function syncCacheFile(name: string): string | null {
+  const [directory = ''] = (process.env['CACHE_DIRECTORY'] ?? '').split(':');
+  return directory === '' ? null : path.join(directory, name);
 }
 
 /** Pins are left out, or a commit that a user has undone would look new, and be applied again. */

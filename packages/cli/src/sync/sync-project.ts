@@ -5,7 +5,6 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import { bundlesNamedIn } from '@muster/core/files';
-import { DirectoryError } from '@muster/project-files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { CommandFailedError } from '../args/errors.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
@@ -29,6 +28,7 @@ import {
 import type { DesiredProject } from '../projects/plan-project.ts';
 import { buildDesiredProject, readDeployment, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
+import { buildUnlessJustFailed } from './build-commit.ts';
 import { CommitCache, hashUnits } from './commit-cache.ts';
 import type { UnitsFromCommit } from './commit-cache.ts';
 import { commitSourceLocator } from './commit-listing.ts';
@@ -102,17 +102,15 @@ async function syncOnce(context: CommandContext, options: SyncOptions): Promise<
 }
 
 async function syncHead(sync: Sync, git: Git): Promise<void> {
-  const { options, projects, terminal, connect, client, signal } = sync;
+  const { options, terminal, connect, client, signal } = sync;
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
-  const isKnown = ({ project, hash }: Pick<UnitsFromCommit, 'project' | 'hash'>): boolean =>
-    projects.some((each) => each.project === project && each.synced === hash);
   const naming = [options.project, options.env, options.share, ...(options.profile ?? [])];
   const cacheKey = [cacheVersion, url, branch, tag, signed, paths, ...naming];
   const lastRead = new CommitCache(cacheKey);
   const last = lastRead.load();
   terminal.progress('Fetching the commit');
   const head = await resolveRemoteHead(git, options);
-  const cached = last !== null && isKnown(last) && last.commit === head ? last : null;
+  const cached = last !== null && isKnown(sync, last) && last.commit === head ? last : null;
   let drift: Drift | null = null;
   if (cached !== null) {
     drift = await readDrift(sync, cached);
@@ -123,14 +121,9 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
   try {
     const origin = commitSourceLocator(tree, git);
     const directory = await readDeployment(sync, paths, options, { tree, origin });
-    if (directory.build !== undefined) {
-      const message =
-        'sync does not run "build:": deploy this project with "musterctl apply", for example in CI';
-      throw new DirectoryError([{ kind: 'invalid', ...directory.build.settings.place, message }]);
-    }
     // An older musterctl synced this commit without uploading files. With files it would look like a
     // new commit, and be applied again even if a user has undone it since.
-    const isUnchanged = isKnown({
+    const isUnchanged = isKnown(sync, {
       project: directory.project ?? '',
       hash: hashUnits(requestedUnits(directory.units)),
     });
@@ -140,14 +133,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
       signal,
       ...(isUnchanged && { isUnchanged }),
     });
-    const { units = [] } = change.request;
-    const content = { commit: id, project: change.project, units, hash: hashUnits(units) };
-    lastRead.save(content);
-    drift = isKnown(content) ? (drift ?? (await readDrift(sync, content))) : null;
-    const isDue = !isKnown(content) || needsApply(drift, options);
-    // Re-upload bundles that the cluster has lost, even if there is nothing to apply.
-    if (!isDue) await storeAfterBundleUpload(senderOf(sync), change.bundles, async () => {});
-    await report(sync, content, { plan: isDue ? await apply(sync, change, content) : null, drift });
+    await syncChange(sync, change, { commit: id, lastRead, drift });
   } catch (error) {
     if (isSchedulingPausedError(error)) throw error;
     terminal.printError(escapeControls(`Cannot apply commit ${id.slice(0, 7)} "${subject}".`));
@@ -155,6 +141,34 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
       terminal.printError('Without --path, its top directory is read.');
     throw error;
   }
+}
+
+function isKnown({ projects }: Sync, { project, hash }: Pick<UnitsFromCommit, 'project' | 'hash'>) {
+  return projects.some((each) => each.project === project && each.synced === hash);
+}
+
+/** Builds and applies what a commit has, unless an earlier sync has applied it. */
+async function syncChange(
+  sync: Sync,
+  read: DesiredProject,
+  { commit, lastRead, ...earlier }: { commit: string; lastRead: CommitCache; drift: Drift | null },
+): Promise<void> {
+  const { units = [] } = read.request;
+  const inputs = await read.unitsWithBuildKeys?.();
+  const hash = hashUnits(inputs ?? units);
+  const content = { commit, project: read.project, units, hash, ...(inputs && { inputs }) };
+  lastRead.save(content);
+
+  const drift = isKnown(sync, content) ? (earlier.drift ?? (await readDrift(sync, content))) : null;
+  if (isKnown(sync, content) && !needsApply(drift, sync.options)) {
+    // Re-upload bundles that the cluster has lost, even if there is nothing to apply.
+    await storeAfterBundleUpload(senderOf(sync), read.bundles, async () => {});
+    return report(sync, content, { plan: null, drift });
+  }
+
+  const change = await buildUnlessJustFailed(read, sync.signal);
+  if (change !== read) lastRead.save({ ...content, units: change.request.units ?? [] });
+  await report(sync, content, { plan: await apply(sync, change, content), drift });
 }
 
 async function lacksBundles(client: ApiClient, { units }: UnitsFromCommit): Promise<boolean> {

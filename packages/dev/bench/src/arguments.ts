@@ -9,6 +9,7 @@ const sharedCases = ['apply', 'drain', 'start'] as const;
 const ownCases = [
   'backup',
   'blue-green',
+  'build',
   'containers',
   'deploy',
   'files',

@@ -6,6 +6,7 @@ import type { Arguments, OwnCase } from './arguments.ts';
 import { backupRows } from './backup.ts';
 import { blueGreenRows } from './blue-green/blue-green-rows.ts';
 import { containerRows } from './containers.ts';
+import { buildRows } from './files/build-rows.ts';
 import { fileRows } from './files/file-rows.ts';
 import { isolationRows } from './isolation.ts';
 import { lostLeaderRows, lostServerRows } from './lost-server.ts';
@@ -32,6 +33,7 @@ const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => 
       await lab.down();
     }
   },
+  build: buildRows,
   containers: containerRows,
   deploy: async (lab, add, { parts }) => {
     const rows = { names: deployRows, routes: routeRows, single: singleRouteRows };
@@ -77,7 +79,7 @@ export async function measureOwnCase(
 
 /** Names the shape and the Node of a case. Without the .deb, machines have this system's Node. */
 export function describeOwnCase(name: OwnCase): string {
-  if (['backup', 'files', 'lost-leader', 'lost-server'].includes(name)) {
+  if (['backup', 'build', 'files', 'lost-leader', 'lost-server'].includes(name)) {
     return `shape installed, musterd on Node ${packagedNode()}`;
   }
   const shape =

@@ -1,0 +1,93 @@
+// needs: git
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { writeFiles } from '@muster/project-files/testing';
+import type { Files } from '@muster/project-files/testing';
+import { simple, useCliCluster } from '../testing/cli-cluster.ts';
+
+// Nothing is built here. files/builds.lab.test.ts has real builds.
+
+const current = useCliCluster();
+const run = (line: string) => current().musterctl(...line.split(' '));
+const write = (files: Files): void => writeFiles(path.join(current().dir, 'shop'), files);
+const git = (...args: string[]) =>
+  execFileSync('git', args, { cwd: path.join(current().dir, 'shop'), stdio: 'pipe' });
+const unit = (lines = ''): string =>
+  `${simple}${lines}[X-Fleet]\nFiles=../dist:/srv/shop:arch=x86-64\n`;
+const settings = 'project: shop\nbuild:\n  command: make\n  variables: [PUBLIC_*]\n';
+
+/** Returns the key of the build, which the plan has in place of the output's digest. */
+async function key(flags = ''): Promise<string> {
+  const { out, err } = await run(`plan -o json ${flags}shop/units`);
+  expect(err).not.toContain('error');
+  const [tree] = JSON.parse(out).trees;
+  expect(tree.isUnbuilt).toBe(true);
+  return tree.after;
+}
+
+beforeEach(() => {
+  write({
+    'units/muster.yaml': settings,
+    'units/web.service': unit(),
+    '.gitignore': 'node_modules\n.env\n',
+    'main.c': '1',
+  });
+});
+
+test.each(['with', 'without'])(
+  "%s git, a Mac's modules, ignored files and the unit files are no sources",
+  async (mode) => {
+    if (mode === 'with') git('init');
+    const before = await key();
+    write({
+      'node_modules/sharp/sharp.node': Buffer.from('cffaedfe0c000001', 'hex'),
+      '.DS_Store': 'x',
+      '.env': 'PASSWORD=1',
+      'units/web.service': unit('Nice=1\n'),
+    });
+    mkdirSync(path.join(current().dir, 'shop/empty'));
+    expect(await key()).toBe(before);
+
+    write({ 'main.c': '2' });
+    expect(await key()).not.toBe(before);
+  },
+);
+
+test('the key has the project and the values of the named variables, but no others', async () => {
+  const none = await key();
+  await run('env set shop PASSWORD=1');
+  expect(await key()).toBe(none);
+  await run('env set shop PUBLIC_A=1');
+  const first = await key();
+  await run('env set shop PUBLIC_A=2');
+  expect(new Set([none, first, await key(), await key('--env staging ')]).size).toBe(4);
+});
+
+test('lint checks the sources, and does not miss the output', async () => {
+  expect(await run('lint shop/units')).toMatchObject({ status: 0 });
+  rmSync(path.join(current().dir, 'shop/.gitignore'));
+  write({ '.env': 'PASSWORD=1' });
+  expect((await run('lint shop/units')).out).toContain('muster.yaml:2: ../.env may be a secret');
+  write({ '.musterignore': '.env\n', 'main.c': 'connect("web.muster")' });
+  expect(await run('lint shop/units')).toMatchObject({ status: 0 });
+  expect((await run('lint --env staging shop/units')).out).toContain('main.c:1: web.muster');
+});
+
+test('mistakes in build: are reported with their lines, and no value is quoted', async () => {
+  write({
+    'units/muster.yaml':
+      'project: shop\nbuild:\n  memory: much\n  variables: [A=secret]\n  run: x\n',
+  });
+  const { status, out } = await run('lint shop/units');
+  expect(status).toBe(1);
+  expect(out).toMatch(/:2: .*no command[^]*:3: the memory[^]*:4: "variables"[^]*:5: the key "run"/);
+  expect(out).not.toContain('secret');
+});
+
+test('start does not ship unbuilt sources', async () => {
+  expect(await run('start shop/units')).toMatchObject({
+    status: 2,
+    err: expect.stringContaining('only "musterctl apply" runs'),
+  });
+});

@@ -1,0 +1,51 @@
+import { chooseBuildMachine } from './choose-machine.ts';
+import type { BuildMachine } from './choose-machine.ts';
+
+const mebibyte = 1024 ** 2;
+const needs = { project: 'shop', architecture: 'x86-64', memoryBytes: null };
+
+function machine(id: string, mebibytes: number, more: Partial<BuildMachine> = {}): BuildMachine {
+  const capacity = { memoryBytes: mebibytes * mebibyte };
+  const usable = { architecture: 'x86-64', cordon: null, awaySince: null };
+  return { id, hostname: id, capacity, promised: {}, ...usable, ...more };
+}
+
+function choose(
+  machines: BuildMachine[],
+  memoryBytes: number | null = null,
+  measured = new Map<string, number>(),
+): [string, number] {
+  const chosen = chooseBuildMachine(machines, { ...needs, memoryBytes }, measured);
+  return [chosen.machine.id, chosen.memoryBytes / mebibyte];
+}
+
+test('a project keeps to its machine, whatever the order of the list and the other machines', () => {
+  const machines = ['a', 'b', 'c', 'd'].map((id) => machine(id, 8192));
+  const [first, limit] = choose(machines);
+  expect(limit).toBe(2048);
+  expect(choose(machines.toReversed())[0]).toBe(first);
+  for (const gone of machines.filter(({ id }) => id !== first))
+    expect(choose(machines.filter((each) => each !== gone))[0]).toBe(first);
+});
+
+test('machines that are away or have another architecture are left out', () => {
+  const others = [
+    machine('a', 8192, { awaySince: 1 }),
+    machine('b', 8192, { architecture: 'arm64' }),
+  ];
+  expect(choose([...others, machine('c', 1024)])).toEqual(['c', 1024]);
+  expect(() => choose(others)).toThrow('no machine with x86-64');
+});
+
+test('reserved memory and memory that turns out to be in use do not count', () => {
+  const reserved = machine('a', 4096, { promised: { memoryBytes: 3596 * mebibyte } });
+  expect(choose([reserved])).toEqual(['a', 500]);
+  const machines = [reserved, machine('b', 4096)];
+  expect(choose(machines)).toEqual(['b', 2048]);
+  expect(choose(machines, null, new Map([['b', 100 * mebibyte]]))).toEqual(['a', 500]);
+});
+
+test('without room, the message points to CI', () => {
+  expect(() => choose([machine('a', 200)])).toThrow(/needs 256M .* 200M is free: build in CI/);
+  expect(() => choose([machine('a', 900)], 1024 * mebibyte)).toThrow(/needs 1G .* build in CI/);
+});
