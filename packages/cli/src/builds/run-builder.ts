@@ -43,11 +43,16 @@ export async function withBuilder<T>(
 ): Promise<T> {
   const { client, terminal, signal } = context;
   const unit = newBuilderName(spec.project);
-  const destroy = () =>
-    client.destroyUnits([unit]).catch((error: unknown) => {
+  let run: RemoteRun;
+  try {
+    run = await startBuilder(context, spec, unit);
+  } finally {
+    await client.destroyUnits([unit]).catch((error: unknown) => {
+      // A deployer may neither load a builder nor destroy one.
+      if (error instanceof ApiError && error.status === 403) return;
       terminal.printError(escapeControls(`warning: ${unit} may stay loaded: ${messageOf(error)}`));
     });
-  const run = await startBuilder(context, spec, unit).finally(destroy);
+  }
 
   const channel = new BuilderChannel(run, log);
   const hangUp = (): void => run.detach();
