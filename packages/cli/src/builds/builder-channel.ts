@@ -7,7 +7,7 @@ import type { ExecOutput } from '@muster/core';
 type BuilderStep = 'prepare' | 'build' | 'list' | 'send' | 'clean';
 
 /** The run has ended although a reply was due. Its result says why. */
-export class BuilderEndedError extends Error {
+class BuilderEndedError extends Error {
   override readonly name = 'BuilderEndedError';
 }
 

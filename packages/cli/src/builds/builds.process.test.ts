@@ -91,3 +91,17 @@ test('start does not ship unbuilt sources', async () => {
     err: expect.stringContaining('only "musterctl apply" runs'),
   });
 });
+
+test('with two architectures, each line has to name one, and gets its own build', async () => {
+  const line = 'Files=../dist:/srv/shop';
+  current().cluster.addMachine('8'.repeat(32), '10.0.0.3', { architecture: 'x86-64' });
+  write({ 'units/web.service': `${simple}[X-Fleet]\n${line}\n` });
+  const before = await key();
+
+  current().cluster.addMachine('9'.repeat(32), '10.0.0.4', { architecture: 'arm64' });
+  expect((await run('plan shop/units')).err).toMatch(/web.service:\d+: .*arm64 and x86-64/);
+
+  write({ 'units/web.service': `${unit()}${line}:arch=arm64\n` });
+  const { trees } = JSON.parse((await run('plan -o json shop/units')).out);
+  expect(trees).toMatchObject([{ after: before }, { after: expect.not.stringMatching(before) }]);
+});

@@ -50,6 +50,7 @@ export class ProjectBuild implements BuildOutputs {
   readonly unbuilt = new Map<Digest, string>();
   readonly #request: BuildRequest;
   readonly #options: FileSourceOptions;
+  readonly #terminal: Terminal;
   readonly #reader: FileSourceReader;
   /** The outputs that have been asked for, by architecture and key. */
   readonly #outputs = new Map<string, Map<string, BuildOutput>>();
@@ -64,8 +65,13 @@ export class ProjectBuild implements BuildOutputs {
 
   private constructor(request: BuildRequest, options: FileSourceOptions) {
     this.#request = request;
+    this.#terminal = options.terminal;
     this.#reader = new FileSourceReader(options);
-    this.#options = { ...options, reader: this.#reader, terminal: warningOnce(options.terminal) };
+    this.#options = {
+      ...options,
+      reader: this.#reader,
+      terminal: withoutRepeats(options.terminal),
+    };
   }
 
   /** Reads the build's local inputs. The binder reports what is wrong with them. */
@@ -144,7 +150,7 @@ export class ProjectBuild implements BuildOutputs {
     const client = this.#options.connect?.();
     if (client === undefined) throw new Error('a build needs a cluster');
     const { project, settings, rebuild } = this.#request;
-    const context = { client, signal, terminal: this.#options.terminal };
+    const context = { client, signal, terminal: this.#terminal, uploads: this.#options.terminal };
     const variables = (await this.#readVariables(client)) ?? noVariables;
     try {
       for (const architecture of new Set(this.unbuilt.values())) {
@@ -282,11 +288,11 @@ export class ProjectBuild implements BuildOutputs {
 }
 
 /** The units are read before and after a build, and it makes several uploads, with the same warnings. */
-function warningOnce(terminal: Terminal): Terminal {
+function withoutRepeats(terminal: Terminal): Terminal {
   const printed = new Set<string>();
   const printError = (line: string): void => {
     if (!printed.has(line)) terminal.printError(line);
-    if (line.startsWith('warning: ')) printed.add(line);
+    printed.add(line);
   };
   return { ...terminal, printError };
 }

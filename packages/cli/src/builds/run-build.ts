@@ -7,6 +7,7 @@ import { CommandFailedError } from '../args/errors.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { storedFileReader } from '../files/source-reader.ts';
 import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
+import type { Terminal } from '../output/terminal.ts';
 import { readBuildVariables } from './build-variables.ts';
 import type { BuildVariables } from './build-variables.ts';
 import type { BuilderChannel } from './builder-channel.ts';
@@ -17,6 +18,11 @@ import { readOutputManifest } from './read-output.ts';
 import type { BuildOutput } from './read-output.ts';
 import { destroyAbandonedBuilders, withBuilder } from './run-builder.ts';
 import type { BuilderContext } from './run-builder.ts';
+
+interface BuildContext extends BuilderContext {
+  /** The terminal for uploads, which prints each of their warnings only once. */
+  readonly uploads: Terminal;
+}
 
 /** One build, for one architecture. */
 export interface BuildJob {
@@ -49,7 +55,7 @@ export function builtOnKey(project: string, machine: string): string {
  * @throws {CommandFailedError | FileSourceError}
  */
 export async function runBuild(
-  context: BuilderContext,
+  context: BuildContext,
   job: BuildJob,
 ): Promise<Map<string, LocalBundle>> {
   const { client, terminal } = context;
@@ -83,7 +89,7 @@ export async function runBuild(
 
 /** @returns the outputs, or the machine's available memory if that is less than the limit */
 function buildOn(
-  context: BuilderContext,
+  context: BuildContext,
   job: BuildJob,
   spec: BuilderSpec,
 ): Promise<Map<string, LocalBundle> | number> {
@@ -141,7 +147,7 @@ function failureText(
 }
 
 async function storeOutputs(
-  context: BuilderContext,
+  context: BuildContext,
   { project, outputs }: BuildJob,
   { machine }: BuilderSpec,
   channel: BuilderChannel,
@@ -168,8 +174,8 @@ async function storeOutputs(
 }
 
 /** Leaves out the summary of each upload, because the plan says which files change. */
-function storeQuietly(context: BuilderContext, bundles: readonly LocalBundle[]): Promise<void> {
-  const terminal = { ...context.terminal, print: () => {} };
+function storeQuietly(context: BuildContext, bundles: readonly LocalBundle[]): Promise<void> {
+  const terminal = { ...context.uploads, print: () => {} };
   const byDigest = new Map(bundles.map((bundle) => [bundle.manifest.digest, bundle]));
   return uploadBundlesThenStore({ ...context, terminal, isText: true }, byDigest, async () => {});
 }
