@@ -23,7 +23,7 @@ echo "$(cat main.txt) $PUBLIC_NAME" >dist/page
 date +%N >dist/stamp
 `;
 const unit = (lines = ''): string =>
-  `[Service]\nExecStart=/bin/sleep infinity\n${lines}\n[X-Fleet]\nMinReadySec=0\nFiles=../dist:/srv/shop\n`;
+  `[Service]\nExecStart=/bin/sleep infinity\nEnvironmentFile=-/run/credstore/shop-env\n${lines}\n[X-Fleet]\nMinReadySec=0\nFiles=../dist:/srv/shop\n`;
 const settings = (command: string): string =>
   `project: shop\nbuild:\n  command: ${command}\n  files: [build.sh:/srv/build.sh]\n  variables: [PUBLIC_*]\n`;
 
