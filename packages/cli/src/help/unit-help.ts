@@ -85,11 +85,12 @@ export const unitChangeHelp = {
 export const projectHelp = {
   new: {
     details:
-      'It needs no cluster, and prints the steps that are left before the first deploy. If "units" exists, it writes nothing. For node, django and php it also writes a .musterignore, unless there is one. "new postgres" writes the folder "postgres" instead.',
+      'It needs no cluster, and prints the steps that are left before the first deploy. If "units" exists, it writes nothing. For node, nextjs, django and php it also writes a .musterignore, unless there is one. node, nextjs and django are built on a machine at each apply, and the first two bring their own Node.js. "new postgres" writes the folder "postgres" instead.',
     examples: [
       ['new node --host shop.example.com', 'writes the units for a Node.js program'],
       ['new node --with postgres --migrate bin/migrate', 'adds a database and its migration'],
       ["new node --worker 'node jobs.js' --check /up", 'adds a worker, and checks /up'],
+      ['new node --update', 'moves the pinned Node.js to its newest release'],
       ['new postgres', 'writes a PostgreSQL that is replicated on three machines'],
       ['new static --project docs', 'writes the project docs, which serves the folder dist'],
     ],

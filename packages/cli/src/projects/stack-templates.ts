@@ -11,6 +11,13 @@ export const databaseNames = ['postgres', 'redis'] as const;
 export type DatabaseName = (typeof databaseNames)[number];
 const unitSuffixes: Record<DatabaseName, string> = { postgres: 'db', redis: 'redis' };
 
+/** The stacks that a machine can build, each with the folders in parts that have its scripts. */
+export const buildParts: Readonly<Record<string, readonly string[]>> = {
+  node: ['node-build'],
+  nextjs: ['node-build', 'nextjs-build'],
+  django: ['python-build'],
+};
+
 /** The Debian packages of stacks and databases. Others need none, or explain theirs in a note. */
 const debianPackages: Readonly<Record<string, string>> = {
   static: 'caddy',
@@ -18,13 +25,14 @@ const debianPackages: Readonly<Record<string, string>> = {
   nextjs: 'nodejs',
   php: 'php-fpm,caddy',
   container: 'podman,catatonit',
+  'python-build': 'python3-venv',
   postgres: 'postgresql',
   redis: 'redis-server',
 };
 
 /**
  * A template has `{{name}}` for a value. The lines from `{{#name}}` to `{{/name}}` are kept only if
- * the value is set, and those after `{{^name}}` only if it is not.
+ * the value is set, and those after `{{^name}}` only if it is not. Such sections can be nested.
  */
 export type TemplateValues = Readonly<Record<string, string | boolean | undefined>>;
 
@@ -53,7 +61,9 @@ export interface StackTemplate {
 /** Returns the files of a stack, its databases, its migration and its workers. */
 export function fillStackTemplate(request: TemplateRequest): StackTemplate {
   const values: TemplateValues = { ...request.values, ...connectionValues(request) };
-  const folders = [request.stack, ...request.databases.map((name) => `parts/${name}`)];
+  const scripts = values['build'] ? (buildParts[request.stack] ?? []) : [];
+  const parts = [...scripts, ...request.databases];
+  const folders = [request.stack, ...parts.map((name) => `parts/${name}`)];
   const files = folders.flatMap((folder) => fillFolder(folder, { ...request, values }));
 
   // The migration and the workers run among the web server's files, and with its variables.
@@ -61,8 +71,10 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
   const shared = {
     ...values,
     environment: web.match(/^(?:Environment\w*|LoadCredential|CacheDirectory)=.*/gm)?.join('\n'),
-    files: web.match(/^Files=.*/m)?.[0],
     container: web.match(/^(?:Image|PodmanArgs)=.*/gm)?.join('\n'),
+    files: [values['jobFiles'] ?? web.match(/^Files=.*/m)?.[0], values['runtime']]
+      .filter(Boolean)
+      .join('\n'),
     django: request.stack === 'django',
   };
   if (values['migrate'])
@@ -71,9 +83,9 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
 
   return {
     units: new Map(files.filter(([path]) => path.startsWith('units/'))),
-    ignore: new Map(files).get('.musterignore'),
+    ignore: new Map(files).get('.musterignore') || undefined,
     notes: files.flatMap(([path, text]) => (path === 'NOTES.txt' ? text : [])).join(''),
-    packages: [request.stack, ...request.databases]
+    packages: (values['runtime'] ? parts : [request.stack, ...parts])
       .flatMap((name) => debianPackages[name] ?? [])
       .join(','),
   };
@@ -136,11 +148,14 @@ function fillFolder(folder: string, request: TemplateRequest): [path: string, te
 
 /** The values are inserted last, so that nothing in a user's command is replaced. */
 function fillText(text: string, { project, host, values }: TemplateRequest): string {
-  const section = /^\{\{([#^])(\w+)\}\}\n(.*?)^\{\{\/\2\}\}\n/gms;
-  return text
+  return keepSections(text, values)
     .replace(/my-app(\.example\.com)?/g, (_, domain?: string) => (domain ? host : project))
-    .replace(section, (_, sign: string, name: string, lines: string) =>
-      Boolean(values[name]) === (sign === '#') ? lines : '',
-    )
     .replace(/\{\{(\w+)\}\}/g, (_, name: string) => String(values[name]));
+}
+
+function keepSections(text: string, values: TemplateValues): string {
+  const section = /^\{\{([#^])(\w+)\}\}\n(.*?)^\{\{\/\2\}\}\n/gms;
+  return text.replace(section, (_, sign: string, name: string, lines: string) =>
+    Boolean(values[name]) === (sign === '#') ? keepSections(lines, values) : '',
+  );
 }

@@ -8,9 +8,12 @@ import { routeHostProblem } from '@muster/core/routes';
 import { CommandFailedError, UsageError } from '../../args/errors.ts';
 import { parseProjectName } from '../../args/option-values.ts';
 import type { CommandContext } from '../../connection/context.ts';
+import type { Terminal } from '../../output/terminal.ts';
+import { chooseNodePin, parseNodeVersion, updateNodePin } from '../../projects/choose-node-pin.ts';
 import { createPostgresFolder, updatePostgresFolder } from '../../projects/postgres-folder.ts';
 import { readApplication } from '../../projects/read-application.ts';
 import {
+  buildParts,
   databaseNames,
   fillStackTemplate,
   stackNames,
@@ -26,6 +29,9 @@ interface NewOptions {
   readonly worker?: readonly string[];
   readonly check?: string;
   readonly dbVariable?: readonly string[];
+  /** False after `--no-build`. */
+  readonly build: boolean;
+  readonly node?: string;
   readonly update?: boolean;
 }
 
@@ -57,15 +63,47 @@ export function defineNewVerb(verb: Command, { terminal }: CommandContext): void
       "add a variable with PostgreSQL's {host}, {port} or {password}; can be repeated",
       addDatabaseVariable,
     )
-    .option('--update', 'renew the units and scripts in the folder "postgres"')
-    .action((stack: string, options: NewOptions) => {
-      const lines = stack === 'postgres' ? writePostgres(options) : writeStack(stack, options);
-      terminal.print(lines.join('\n'));
+    .option(
+      '--node <version>',
+      'the Node.js to pin (default: that of .nvmrc or engines, or 24)',
+      parseNode,
+    )
+    .option('--no-build', 'send this folder as it is, for the runtime that the machines have')
+    .option(
+      '--update',
+      'move the pinned Node.js to its newest release, or renew the folder "postgres"',
+    )
+    .action(async (stack: string, options: NewOptions) => {
+      terminal.print((await write(stack, options, terminal)).join('\n'));
     });
 }
 
-function writeStack(stack: string, options: NewOptions): string[] {
-  if (options.update) throw new UsageError('--update is only for "new postgres"');
+async function write(stack: string, options: NewOptions, terminal: Terminal): Promise<string[]> {
+  if (!options.build && !(stack in buildParts))
+    throw new UsageError(`--no-build is only for ${Object.keys(buildParts).join(', ')}`);
+  if (options.node !== undefined && !pinsNode(stack, options))
+    throw new UsageError('--node is only for node and nextjs, without --no-build');
+
+  if (stack === 'postgres') return writePostgres(options);
+  if (!options.update) return writeStack(stack, options, terminal);
+
+  if (!pinsNode(stack, options))
+    throw new UsageError('--update is only for node, nextjs and postgres');
+  const given = givenApplicationOption(options);
+  if (given !== undefined)
+    throw new UsageError(`--update changes only the version of Node.js, so leave out ${given}`);
+  return updateNodePin(options.node, terminal);
+}
+
+function pinsNode(stack: string, { build }: NewOptions): boolean {
+  return build && (stack === 'node' || stack === 'nextjs');
+}
+
+async function writeStack(
+  stack: string,
+  options: NewOptions,
+  terminal: Terminal,
+): Promise<string[]> {
   const { project, host } = chooseNames(options);
   const { with: databases = [], migrate, worker: workers = [], dbVariable = [] } = options;
   const hasPostgres = databases.includes('postgres');
@@ -74,9 +112,13 @@ function writeStack(stack: string, options: NewOptions): string[] {
   if (dbVariable.length > 0 && !hasPostgres)
     throw new UsageError('--db-variable needs --with postgres');
 
-  const application = readApplication(stack, { project, hasPostgres, migrate, workers });
+  const build = options.build && stack in buildParts;
+  const node = pinsNode(stack, options) ? await chooseNodePin(options.node, terminal) : undefined;
+  const choices = { project, hasPostgres, migrate, workers, build, nodePin: node?.pin };
+  const application = readApplication(stack, choices);
   const values = {
     ...application.values,
+    build,
     check: options.check ?? (stack === 'django' ? '/admin/login/' : '/'),
     databaseVariables: dbVariable
       .map((variable) => `GenerateSecret=${project}-db-url ${variable}`)
@@ -86,6 +128,7 @@ function writeStack(stack: string, options: NewOptions): string[] {
   const template = fillStackTemplate({ ...application, stack, project, host, databases, values });
 
   const { written, steps } = writeTemplate(template);
+  steps.unshift(...(node?.notes ?? []));
   steps.push(...new Set(application.warnings.map((warning) => `Warning: ${warning}`)));
   const install = template.packages && ` --install ${template.packages}`;
   return [
@@ -110,12 +153,14 @@ const applicationOptions = new Map([
   ['dbVariable', '--db-variable'],
 ]);
 
+function givenApplicationOption(options: NewOptions): string | undefined {
+  return [...applicationOptions].find(([name]) => name in options)?.[1];
+}
+
 function writePostgres(options: NewOptions): string[] {
-  const given = Object.keys(options).find((name) => applicationOptions.has(name));
+  const given = givenApplicationOption(options);
   if (given !== undefined)
-    throw new UsageError(
-      `${applicationOptions.get(given)} is for applications, so leave it out of "new postgres"`,
-    );
+    throw new UsageError(`${given} is for applications, so leave it out of "new postgres"`);
   return options.update ? updatePostgresFolder(new Date()) : createPostgresFolder();
 }
 
@@ -152,6 +197,12 @@ function addDatabases(value: string, earlier: readonly DatabaseName[] = []): Dat
 function parseCommand(value: string): string {
   if (/^\s*[^\s-]/.test(value)) return value.trim();
   throw new InvalidArgumentError("It needs a command, such as 'node migrate.js'.");
+}
+
+function parseNode(value: string): string {
+  const version = parseNodeVersion(value);
+  if (version !== null) return version;
+  throw new InvalidArgumentError('It needs a version, such as 22 or 22.11.0.');
 }
 
 function addWorker(value: string, earlier: readonly string[] = []): string[] {

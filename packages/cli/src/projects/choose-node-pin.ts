@@ -1,0 +1,148 @@
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { describeFsError } from '@muster/project-files';
+import { CommandFailedError } from '../args/errors.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { readIfPresent, readPackageJson } from './application-files.ts';
+import { downloadNodePin } from './download-node-pin.ts';
+import {
+  findPinnedPackages,
+  isPastEndOfLife,
+  knownNodePin,
+  nodeVersionOf,
+  replacePin,
+  versionNumbers,
+} from './node-pin.ts';
+import type { NodePin } from './node-pin.ts';
+import { isInVersionRange } from './version-range.ts';
+
+interface WantedNode {
+  readonly range: string;
+  /** The file or option that asks for it. */
+  readonly origin: string;
+}
+
+/** The names that nvm accepts in place of a version. */
+const nvmAliases = new Map([
+  ['lts/gallium', '16'],
+  ['lts/hydrogen', '18'],
+  ['lts/iron', '20'],
+  ['lts/jod', '22'],
+  ['lts/krypton', '24'],
+  ['lts/*', '*'],
+  ['node', '*'],
+  ['stable', '*'],
+]);
+
+/** Returns the version in a text such as `v22` or `22.11.0`, or null. */
+export function parseNodeVersion(text: string): string | null {
+  return /^v?(\d+(?:\.\d+){0,2})(?:\.x)*$/.exec(text)?.[1] ?? null;
+}
+
+/** Returns the Node.js that the application in the working directory asks for, if any. */
+export function readWantedNode(): WantedNode | null {
+  for (const origin of ['.nvmrc', '.node-version']) {
+    const text = readIfPresent(origin)?.replace(/#.*/g, '').trim().toLowerCase();
+    if (text) return { range: parseNodeVersion(text) ?? nvmAliases.get(text) ?? text, origin };
+  }
+  const range = readPackageJson().engines?.node;
+  return typeof range === 'string' ? { range, origin: 'package.json' } : null;
+}
+
+/**
+ * Chooses the runtime of a new project. It downloads only if no built-in release fits.
+ * @param option - the value of `--node`
+ */
+export async function chooseNodePin(
+  option: string | undefined,
+  terminal: Terminal,
+): Promise<{ pin: NodePin; notes: string[] }> {
+  const wanted = option === undefined ? readWantedNode() : { range: option, origin: '--node' };
+  const { range = '*', origin } = wanted ?? {};
+  if (origin?.startsWith('.') && range !== '*' && parseNodeVersion(range) === null) {
+    throw new CommandFailedError(
+      `${origin} has ${JSON.stringify(range)}, which is no version of Node.js: give one with --node`,
+    );
+  }
+
+  let pin = knownNodePin(range);
+  if (pin === null) {
+    terminal.printError(
+      `${origin} asks for Node.js ${range}, which is downloaded for its checksums. "--node 24" needs no download.`,
+    );
+    pin = await downloadNodePin(range, [], terminal);
+  }
+
+  const version = nodeVersionOf(pin) ?? '';
+  const why = origin === undefined ? 'Choose another with --node' : `It fits ${origin}`;
+  const note = `The units bring Node.js ${version}. ${why}. OS updates do not patch it, but "musterctl new node --update" does.`;
+  return { pin, notes: [note, ...versionWarnings(version)] };
+}
+
+/**
+ * Moves the pin in the folder `units` to the newest release of its major version, or of `option`.
+ * @returns the lines to print
+ */
+export async function updateNodePin(
+  option: string | undefined,
+  terminal: Terminal,
+): Promise<string[]> {
+  const files = readFilesWithPins();
+  const old = files.flatMap(([, text]) => findPinnedPackages(text));
+  const majors = new Set(old.flatMap((each) => nodeVersionOf([each])?.split('.', 1) ?? []));
+  const [major] = majors;
+  if (major === undefined) {
+    throw new CommandFailedError(
+      'no file in "units" pins a Node.js: run this beside the folder that "musterctl new node" wrote',
+    );
+  }
+  if (majors.size > 1 && option === undefined) {
+    throw new CommandFailedError(
+      `the files in "units" pin Node.js ${[...majors].join(' and ')}: choose one for all with --node`,
+    );
+  }
+
+  const pin = await downloadNodePin(option ?? major, old, terminal);
+  const changed = files.filter(([, text]) => replacePin(text, pin) !== text);
+  for (const [path, text] of changed) writeText(path, replacePin(text, pin));
+
+  const version = nodeVersionOf(pin) ?? '';
+  const runtime = `Node.js ${version} and npm ${pin.at(-1)?.version}`;
+  if (changed.length === 0) return [`${runtime} are up to date.`, ...versionWarnings(version)];
+  return [
+    `Pinned ${runtime}, in place of Node.js ${nodeVersionOf(old)}:`,
+    ...changed.map(([path]) => `  ${path}`),
+    'Deploy that with "musterctl apply units".',
+    ...versionWarnings(version),
+  ];
+}
+
+function versionWarnings(version: string): string[] {
+  const warnings: string[] = [];
+  const wanted = readWantedNode();
+  if (wanted && !isInVersionRange(versionNumbers(version), wanted.range))
+    warnings.push(`Warning: ${wanted.origin} asks for Node.js ${wanted.range}, not ${version}.`);
+  if (isPastEndOfLife(version)) {
+    warnings.push(
+      `Warning: Node.js ${version} gets no more security fixes. Move on with "musterctl new node --update --node 24".`,
+    );
+  }
+  return warnings;
+}
+
+function readFilesWithPins(): [path: string, text: string][] {
+  if (!existsSync('units')) return [];
+  return readdirSync('units', { recursive: true, encoding: 'utf8' })
+    .filter((name) => /\.(?:service|conf|ya?ml)$/.test(name))
+    .map((name) => `units/${name.replaceAll('\\', '/')}`)
+    .toSorted()
+    .map((path) => [path, readIfPresent(path) ?? '']);
+}
+
+function writeText(path: string, text: string): void {
+  try {
+    writeFileSync(path, text);
+  } catch (cause) {
+    const message = `cannot write ${path} (${describeFsError(cause).text}): mend that, and run this again`;
+    throw new CommandFailedError(message, { cause });
+  }
+}

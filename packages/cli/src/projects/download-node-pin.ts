@@ -1,0 +1,98 @@
+import { createHash } from 'node:crypto';
+import { tryOrNull } from '@muster/core';
+import { CommandFailedError } from '../args/errors.ts';
+import { download } from '../files/download.ts';
+import { FileSourceError } from '../files/local-bundle.ts';
+import { SpoolFile } from '../files/spool.ts';
+import { TransferProgress } from '../files/transfer-progress.ts';
+import type { Terminal } from '../output/terminal.ts';
+import { knownNpmFor, nodePackages, npmRegistry, tarballUrl, versionNumbers } from './node-pin.ts';
+import type { NodePin, PinnedPackage } from './node-pin.ts';
+import { isInVersionRange } from './version-range.ts';
+
+/** What the registry says about the versions of a package. */
+type Releases = Readonly<Record<string, { readonly dist?: { readonly integrity?: string } }>>;
+
+/**
+ * Pins the newest Node.js in a range, and the newest npm of the major version that suits it.
+ * @param known - packages that need not be downloaded to learn their checksums
+ * @throws {CommandFailedError}
+ */
+export async function downloadNodePin(
+  range: string,
+  known: NodePin,
+  terminal: Terminal,
+): Promise<NodePin> {
+  const releases = new Map<string, Releases>();
+  for (const name of [...nodePackages.keys(), 'npm'])
+    releases.set(name, await readReleases(name, terminal));
+
+  const newest = (names: readonly string[], wanted: string): string => {
+    const version = newestInAll(
+      names.map((name) => releases.get(name) ?? {}),
+      wanted,
+    );
+    if (version !== undefined) return version;
+    throw new CommandFailedError(
+      `the registry has no version ${wanted} of ${names.join(' and ')}: choose another with --node`,
+    );
+  };
+  const node = newest([...nodePackages.keys()], range);
+  const npm = newest(['npm'], `^${knownNpmFor(node).version}`);
+
+  const pin: PinnedPackage[] = [];
+  for (const [name, ofPackage] of releases) {
+    const version = name === 'npm' ? npm : node;
+    const sha256 =
+      known.find((each) => each.name === name && each.version === version)?.sha256 ??
+      (await computeChecksum(tarballUrl({ name, version }), ofPackage[version], terminal));
+    pin.push({ name, version, sha256 });
+  }
+  return pin;
+}
+
+/** The package of one architecture may be published later than the other. */
+function newestInAll(lists: readonly Releases[], range: string): string | undefined {
+  return Object.keys(lists[0] ?? {})
+    .filter((version) => /^\d+\.\d+\.\d+$/.test(version))
+    .filter((version) => lists.every((list) => version in list))
+    .filter((version) => isInVersionRange(versionNumbers(version), range))
+    .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
+    .at(-1);
+}
+
+async function readReleases(name: string, terminal: Terminal): Promise<Releases> {
+  const url = `${npmRegistry}/${name}`;
+  const text = Buffer.concat([...(await get(url, terminal)).read()]).toString();
+  const releases: Releases | null | undefined = tryOrNull(() => JSON.parse(text).versions);
+  if (releases) return releases;
+  throw new CommandFailedError(`${url} did not answer with a list of versions: try again later`);
+}
+
+/** The registry publishes only a SHA-512, and `Files=` needs a SHA-256. */
+async function computeChecksum(
+  url: string,
+  release: Releases[string] | undefined,
+  terminal: Terminal,
+): Promise<string> {
+  const file = await get(url, terminal);
+  const hash = createHash('sha512');
+  for (const piece of file.read()) hash.update(piece);
+
+  if (release?.dist?.integrity === `sha512-${hash.digest('base64')}`) return file.sha256;
+  throw new CommandFailedError(
+    `${url} does not have the checksum that the registry lists for it, so nothing was written`,
+  );
+}
+
+async function get(url: string, terminal: Terminal): ReturnType<typeof download> {
+  const progress = new TransferProgress(terminal);
+  try {
+    return await download(url, { label: url, spool: new SpoolFile(), progress, signal: undefined });
+  } catch (cause) {
+    if (!(cause instanceof FileSourceError)) throw cause;
+    throw new CommandFailedError(cause.reasons.join('\n'), { cause });
+  } finally {
+    progress.close();
+  }
+}
