@@ -9,7 +9,7 @@ export const setupHelp = {
     details:
       "It uses this system's ssh, checks all hosts, and shows a plan. It installs muster, HAProxy, nftables and rsync, runs init and join, and logs you in. A new cluster gets the firewall, the proxy and rebalance=auto. Run it again to finish an interrupted run, to add hosts, or to upgrade them. The cluster remembers the packages of --install for later hosts. --certificates, --backup, --webhook, --updates and --encryption also work on a cluster that exists, whose roles and other settings stay as they are. Unless musterctl comes from npm or a checkout, it needs --package.",
     examples: [
-      ['setup root@a root@b root@c --install nodejs', 'makes a cluster of three servers'],
+      ['setup root@a root@b root@c --install podman', 'makes a cluster of three servers'],
       ['setup root@a root@d', 'adds d to the cluster of the server a'],
       [
         'setup root@d root@e root@f --restore restic.env',

@@ -8,6 +8,7 @@ import {
   findPinnedPackages,
   isPastEndOfLife,
   knownNodePin,
+  needsLibatomic,
   nodeVersionOf,
   replacePin,
   versionNumbers,
@@ -111,6 +112,7 @@ export async function updateNodePin(
   return [
     `Pinned ${runtime}, in place of Node.js ${nodeVersionOf(old)}:`,
     ...changed.map(([path]) => `  ${path}`),
+    ...(needsLibatomic(version) ? ['It needs: musterctl setup HOST... --install libatomic1'] : []),
     'Deploy that with "musterctl apply units".',
     ...versionWarnings(version),
   ];

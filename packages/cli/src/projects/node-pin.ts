@@ -106,6 +106,11 @@ export function isPastEndOfLife(version: string): boolean {
   return major <= 21 || major === 23 || major === 25;
 }
 
+/** From version 25 on, Node.js needs this library, which a minimal Debian lacks. */
+export function needsLibatomic(version: string): boolean {
+  return isInVersionRange(versionNumbers(version), '>=25');
+}
+
 export function tarballUrl({ name, version }: Omit<PinnedPackage, 'sha256'>): string {
   return `${npmRegistry}/${name}/-/${name}-${version}.tgz`;
 }

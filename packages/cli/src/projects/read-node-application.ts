@@ -5,7 +5,7 @@ import { CommandFailedError } from '../args/errors.ts';
 import { execLine, readIfPresent, readPackageJson } from './application-files.ts';
 import type { Application, Choices, PackageJson } from './application-files.ts';
 import { readWantedNode } from './choose-node-pin.ts';
-import { pinnedFileSources } from './node-pin.ts';
+import { needsLibatomic, nodeVersionOf, pinnedFileSources } from './node-pin.ts';
 import type { NodePin } from './node-pin.ts';
 import type { TemplateValues } from './stack-templates.ts';
 import { isInVersionRange } from './version-range.ts';
@@ -114,6 +114,7 @@ function readBuild(
   const values = {
     runtime: sources.map((source) => `Files=${source}`).join('\n'),
     buildRuntime: sources.map((source) => `    - ${source}`).join('\n'),
+    needsLibatomic: needsLibatomic(nodeVersionOf(pin) ?? ''),
     omitDev: canOmitDevDependencies(manifest, steps),
     sendsNpmrc: !hasNpmToken,
   };

@@ -25,6 +25,7 @@ const debianPackages: Readonly<Record<string, string>> = {
   nextjs: 'nodejs',
   php: 'php-fpm,caddy',
   container: 'podman,catatonit',
+  libatomic: 'libatomic1',
   'python-build': 'python3-venv',
   postgres: 'postgresql',
   redis: 'redis-server',
@@ -85,7 +86,7 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
     units: new Map(files.filter(([path]) => path.startsWith('units/'))),
     ignore: new Map(files).get('.musterignore') || undefined,
     notes: files.flatMap(([path, text]) => (path === 'NOTES.txt' ? text : [])).join(''),
-    packages: (values['runtime'] ? parts : [request.stack, ...parts])
+    packages: [runtimeOf(request), ...parts]
       .flatMap((name) => debianPackages[name] ?? [])
       .join(','),
   };
@@ -93,6 +94,12 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
 
 function partFolder({ stack }: TemplateRequest, part: 'migrate' | 'worker'): string {
   return stack === 'container' ? `parts/container-${part}` : `parts/${part}`;
+}
+
+/** Returns the key in `debianPackages` of what the stack's runtime needs. */
+function runtimeOf({ stack, values }: TemplateRequest): string {
+  if (!values['runtime']) return stack;
+  return values['needsLibatomic'] ? 'libatomic' : 'pinned';
 }
 
 /** The first worker is called PROJECT-worker, and the second PROJECT-worker-2. */

@@ -30,8 +30,10 @@ test('each folder of templates is a stack', () => {
   );
 });
 
-test.each(stackNames)('the template %s passes lint without a warning', async (stack) => {
-  const files = new Map(Object.entries(built)).get(stack) ?? ['index'];
+const variants = [...stackNames, 'node --no-build', 'nextjs --no-build', 'django --no-build'];
+
+test.each(variants)('the template %s passes lint without a warning', async (stack) => {
+  const files = new Map(Object.entries(built)).get(stack.replace(/ .*/, '')) ?? ['index'];
   writeFiles(cli().dir, Object.fromEntries(files.map((name) => [name, 'a'])));
   const made = await run(`new ${stack} --project shop --host my-app.example.org`);
   expect(made).toMatchObject({ status: 0, err: '' });
@@ -129,9 +131,9 @@ test.each([
     String.raw`sh -c "npx tsx \"50%%\"\n$$PORT"`,
     ['has no npx', 'need tsx'],
   ],
-])('with %j and %s, node runs %s', async (manifest, file, command, warnings) => {
+])('with %j and %s, node --no-build runs %s', async (manifest, file, command, warnings) => {
   writeFiles(cli().dir, { 'package.json': JSON.stringify(manifest), [file]: '' });
-  const { out } = await run('new node --project shop');
+  const { out } = await run('new node --no-build --project shop');
   expect(read('units/shop-web@.service')).toContain(`\nExecStart=${command}\n`);
   expect(out.match(/Warning: .*/g) ?? []).toEqual(
     warnings.map((each) => expect.stringContaining(each)),
@@ -180,6 +182,69 @@ test("the database's secret has its parts, and the variables that the user adds"
   expect(await lint('units')).toMatchObject({ status: 0 });
 });
 
+test.each([
+  [{}, '', '24'],
+  [{ 'package.json': '{ "engines": { "node": ">=18" } }' }, '', '24'],
+  [{ 'package.json': '{ "engines": { "node": "^20 || ^22" } }' }, '', '22'],
+  [{ '.nvmrc': 'v20\r\n', 'package.json': '{ "engines": { "node": ">=18" } }' }, '', '20'],
+  [{ '.nvmrc': '# for CI\nlts/Jod' }, '', '22'],
+  [{ '.node-version': '20' }, ' --node 26', '26'],
+])(
+  'with %j and the options "%s", all units and the build pin Node.js %s',
+  async (files, options, major) => {
+    writeFiles(cli().dir, { ...files, 'server.js': '' });
+    const { out } = await run(
+      `new node --project shop --migrate ./migrate --worker ./work${options}`,
+    );
+
+    const pins = ['muster.yaml', 'shop-web@.service', 'shop-migrate.service', 'shop-worker.service']
+      .map((name) => read(`units/${name}`).match(/https:.*/g))
+      .map(String);
+    expect(new Set(pins).size).toBe(1);
+    expect(pins[0]).toMatch(new RegExp(`x64-${major}\\..*arm64-${major}\\..*/npm-`));
+    expect(read('units/shop-web@.service')).toContain(
+      'ExecStart=/srv/shop-node/bin/node server.js',
+    );
+    expect(/--install (.*)/.exec(out)?.[1]).toBe(major === '26' ? 'libatomic1' : undefined);
+  },
+);
+
+test.each([
+  ['node server.js', true],
+  ['knex migrate:latest', true],
+  ['sequelize db:migrate', false],
+  ['node -r dotenv/config migrate.js', false],
+  ['npm run migrate && npx prisma migrate deploy', false],
+])('with the migration "%s", the build omits devDependencies: %s', async (migrate, isOmitted) => {
+  const manifest = {
+    scripts: { start: 'node server.js', migrate },
+    dependencies: { knex: '3' },
+    devDependencies: { 'sequelize-cli': '6', dotenv: '17' },
+  };
+  writeFiles(cli().dir, { 'package.json': JSON.stringify(manifest) });
+  await cli().run('musterctl', ['new', 'node', '--project=shop', '--migrate=npm run migrate']);
+  expect(read('units/muster.yaml').includes('--omit-dev')).toBe(isOmitted);
+});
+
+test.each([
+  ['//npm.example.org/:_authToken=${NPM_TOKEN}', false],
+  ['//npm.example.org/:_authToken=abc', true],
+])('the .npmrc "%s" is left out: %s', async (text, isLeftOut) => {
+  writeFiles(cli().dir, { '.npmrc': text });
+  await run('new node --project shop');
+  expect(read('.musterignore').includes('.npmrc')).toBe(isLeftOut);
+});
+
+test.each([
+  [{ '.nvmrc': 'system' }, 'give one with --node'],
+  [{ 'package.json': '{ "dependencies": { "ui": "workspace:*" } }' }, 'top of the workspace'],
+])('with %j, new node fails and writes nothing', async (files, phrase) => {
+  writeFiles(cli().dir, files);
+  const ended = await run('new node --project shop');
+  expect(ended).toMatchObject({ status: 1, err: expect.stringContaining(phrase) });
+  expect(existsSync(path.join(cli().dir, 'units'))).toBe(false);
+});
+
 test('nothing is overwritten', async () => {
   writeFiles(cli().dir, { '.musterignore': 'mine\n' });
   expect((await run('new node --project shop')).out).toContain('Your .musterignore was kept');
@@ -194,7 +259,11 @@ test('nothing is overwritten', async () => {
 
 test.each([
   ['new postgres --project db', '--project is for applications'],
-  ['new node --update', 'only for "new postgres"'],
+  ['new django --update', 'only for node, nextjs and postgres'],
+  ['new node --update --with redis', 'leave out --with'],
+  ['new php --project shop --no-build', 'only for node, nextjs, django'],
+  ['new node --project shop --no-build --node 22', 'without --no-build'],
+  ['new node --project shop --node newest', 'It needs a version'],
   ['new rails', 'static, node, nextjs'],
   ['new node --project shop --host https://a.test', 'needs a DNS name'],
   ['new node --project shop-', 'cannot name the project'],

@@ -44,7 +44,7 @@ afterAll(() => lab.down());
 test('the first apply migrates a new database, and shows its password nowhere', async () => {
   const migrate = 'psql "$DATABASE_URL" -v ON_ERROR_STOP=1 -f schema.sql';
   await sh(
-    `musterctl new node --host shop.test --with postgres --migrate '${migrate}' --worker 'sh work.sh'`,
+    `musterctl new node --no-build --host shop.test --with postgres --migrate '${migrate}' --worker 'sh work.sh'`,
   );
   const output = await sh('musterctl apply --yes --full units 2>&1');
   expect(await page()).toBe('1');

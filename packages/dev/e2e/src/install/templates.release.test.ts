@@ -124,7 +124,8 @@ async function deploy(stack: string, application: Application) {
   const version = async () => /version.(\d).*\n200$/s.exec(await get(page))?.[1];
   const apply = 'musterctl apply --yes units';
   await work(stack, create);
-  const steps = `musterctl new ${stack} --host ${stack}.test; cp -r units ../${stack}.new\n${adapt}\n${apply}`;
+  const options = ['node', 'nextjs', 'django'].includes(stack) ? '--no-build' : '';
+  const steps = `musterctl new ${stack} ${options} --host ${stack}.test; cp -r units ../${stack}.new\n${adapt}\n${apply}`;
   await work(stack, steps);
   const edits = await work(stack, `diff -r ../${stack}.new units | grep -c '^>' || true`);
   const versions = [await version()];
@@ -187,7 +188,7 @@ test('Django gets PostgreSQL, and a Redis that can be restored', async () => {
     echo 'from django.contrib.auth.models import User; from django.db import connection' >>config/urls.py
     echo 'from django.http import HttpResponse; urlpatterns += [path("", ${view})]' >>config/urls.py
     printf 'RESTIC_REPOSITORY=/mnt/shared\\nRESTIC_PASSWORD=a' | musterctl credential set wiki-backup.env
-    musterctl new django --host wiki.test --with postgres,redis; musterctl apply --yes units
+    musterctl new django --no-build --host wiki.test --with postgres,redis; musterctl apply --yes units
     ${raise('config/urls.py')}; musterctl apply --yes units`,
   );
   const curl = 'curl -fsSk --connect-to ::127.0.0.1: https://wiki.test';

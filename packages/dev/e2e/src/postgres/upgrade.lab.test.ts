@@ -70,7 +70,7 @@ test('set-url changes the password, but not the URL of another database', async 
 test('an application moves here from its single database, as the guide says', async () => {
   await pg.sh(`mkdir blog; cd blog
     echo 'require("http").createServer((_, r) => r.end()).listen(process.env.PORT)' >server.js
-    musterctl new node --with postgres --migrate true
+    musterctl new node --no-build --with postgres --migrate true
     sed -i '/^Route\\|^Strategy/d' units/blog-web@.service
     musterctl apply --yes units
     musterctl run blog-db -- /srv/blog-postgres psql -c 'CREATE TABLE posts (id serial); INSERT INTO posts DEFAULT VALUES'`);

@@ -55,7 +55,7 @@ test('a page is served over HTTPS, after a deploy through the stored tunnel', as
   );
   await laptop.sh(`mkdir notes; cd notes
     echo 'require("http").createServer((_, res) => res.end("Notes")).listen(process.env.PORT)' >index.js
-    musterctl new node; musterctl apply --yes units`);
+    musterctl new node --no-build; musterctl apply --yes units`);
   const { address } = await lab.machine(2);
   const page = `musterctl routes --ca >ca.pem; curl -fsS --cacert ca.pem --connect-to ::${address}: https://notes.localhost/`;
   await untilText(() => laptop.sh(page), 'Notes');

@@ -100,7 +100,7 @@ export class Production {
   /** Runs the other three commands, and waits for the migrated table behind pebble's certificate. */
   async deployExpress(): Promise<string> {
     const said = await this.laptop.sh(`cd shop
-      musterctl new node --host shop.example.org --with postgres --migrate 'node migrate.js'
+      musterctl new node --no-build --host shop.example.org --with postgres --migrate 'node migrate.js'
       musterctl env import shop .env
       musterctl apply --yes units`);
     await untilText(() => this.request('shop.example.org/orders'), '[]');
@@ -115,7 +115,7 @@ export class Production {
       'cd /tmp; django-admin startproject blog; tar -cz blog | base64 -w 0',
     );
     await this.laptop.sh(`echo ${archive} | base64 -d | tar -xz; cd blog; cp ../shop/.env .
-      musterctl new django --host blog.example.org --with postgres
+      musterctl new django --no-build --host blog.example.org --with postgres
       musterctl env import blog .env
       musterctl apply --yes units`);
     await untilText(() => this.request('blog.example.org/admin/login/'), /Django administration/);

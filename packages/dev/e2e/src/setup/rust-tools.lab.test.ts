@@ -69,7 +69,7 @@ test('setup works through sudo-rs, and takes etcd from the first source with its
 test('an application serves its page', async () => {
   await laptop.sh(`mkdir notes; cd notes; echo '{}' >package.json
     echo 'require("http").createServer((_, res) => res.end("Notes")).listen(process.env.PORT)' >index.js
-    musterctl new node; musterctl apply --yes units`);
+    musterctl new node --no-build; musterctl apply --yes units`);
   const { address } = await lab.machine(1);
   const page = `musterctl routes --ca >ca.pem; curl -fsS --cacert ca.pem --connect-to ::${address}: https://notes.localhost/`;
   await untilText(() => laptop.sh(page), 'Notes');

@@ -76,7 +76,7 @@ test('three commands lead to a page over HTTPS, on hosts whose ufw admits only s
   expect(await lab.sh(2, 'ufw show added')).not.toContain('192.168.78.1');
   await laptop.sh(`mkdir notes; cd notes; git init -q . || true; echo '{}' >package.json
     echo 'require("http").createServer((_, res) => res.end("Notes")).listen(process.env.PORT)' >index.js
-    musterctl new node; musterctl apply --yes units`);
+    musterctl new node --no-build; musterctl apply --yes units`);
   for (const { address } of (await lab.status()).machines) {
     const page = `musterctl routes --ca >ca.pem; curl -fsS --cacert ca.pem --connect-to ::${address}: https://notes.localhost/`;
     await untilText(() => laptop.sh(page), 'Notes');
