@@ -1,0 +1,93 @@
+// suite: nightly
+// lab: 150 s
+// needs: root:ha
+// oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
+import { mkdtempSync, rmSync } from 'node:fs';
+import { Cluster } from '@muster/lab/cluster';
+import { putFiles } from '@muster/lab/fixtures/podman-cluster';
+import { Lab, longLease, testLabName } from '@muster/lab/lab';
+import { repository } from '@muster/lab/packages';
+import { sequenceIn } from '@muster/lab/testing/sequence';
+import { mirrorDebian } from '../packaging/debian-mirror.ts';
+
+jest.setTimeout(900_000);
+
+const proxy = `${repository}/units/proxy`;
+const lab = new Lab(testLabName('django'));
+const test = sequenceIn(lab);
+const mirror = mkdtempSync('/var/tmp/muster-django-');
+const modules = ['django', 'asgiref', 'sqlparse', 'gunicorn', 'packaging', 'whitenoise', 'psycopg'];
+const debs = `libjs-jquery ${modules.map((name) => `python3-${name}`).join(' ')}`;
+
+/** The lab cannot reach PyPI, so this packs the installed modules of Debian as wheels. */
+const makeWheels = `import importlib.metadata, pathlib, sys, zipfile
+top = pathlib.Path('/usr/lib/python3/dist-packages')
+needs = {'django': ['asgiref', 'sqlparse'], 'gunicorn': ['packaging']}
+for name in sys.argv[1:]:
+    found = importlib.metadata.distribution(name)
+    stem = f'{name}-{found.version}'
+    metadata = f'Metadata-Version: 2.1\\nName: {name}\\nVersion: {found.version}\\n'
+    metadata += ''.join(f'Requires-Dist: {each}\\n' for each in needs.get(name, []))
+    with zipfile.ZipFile(f'/opt/wheels/{stem}-py3-none-any.whl', 'w', strict_timestamps=False) as wheel:
+        for file in (top / name).rglob('*'):
+            if file.is_file() and file.suffix != '.pyc':
+                wheel.write(file, file.relative_to(top))
+        wheel.writestr(f'{stem}.dist-info/METADATA', metadata)
+        wheel.writestr(f'{stem}.dist-info/WHEEL', 'Wheel-Version: 1.0\\nRoot-Is-Purelib: true\\nTag: py3-none-any\\n')
+        wheel.writestr(f'{stem}.dist-info/entry_points.txt', found.read_text('entry_points.txt') or '')
+        wheel.writestr(f'{stem}.dist-info/RECORD', '')
+`;
+
+const view = `import django
+from django.contrib.auth.models import User
+from django.http import HttpResponse
+urlpatterns += [path("", lambda _: HttpResponse(f"first {User.objects.count()} {django.__file__}"))]
+`;
+
+const sh = (commands: string): Promise<string> => lab.sh(1, `set -e; cd /root/blog; ${commands}`);
+const get = (path: string) => sh(`curl -fsSk --connect-to ::127.0.0.1: https://blog.test${path}`);
+const install = (packages: string) =>
+  sh(`DEBIAN_FRONTEND=noninteractive apt-get -qy --no-install-recommends install ${packages}`);
+
+beforeAll(async () => {
+  await Cluster.up(1, { ...longLease, system: 'ha', storage: true, binds: [proxy, mirror] }, lab);
+  await mirrorDebian(lab, mirror, `--no-install-recommends python3-venv ${debs}`);
+  await putFiles(lab, 1, {
+    '/root/wheels.py': makeWheels,
+    '/root/view.py': view,
+    '/root/blog/requirements.txt': 'Django\npsycopg\n',
+    '/root/blog/.venv/pyvenv.cfg': 'home = /opt/homebrew/bin\n',
+  });
+  await sh('apt-get -q update');
+  await install(debs);
+  await sh(`mkdir -p /opt/wheels; python3 ../wheels.py ${modules.join(' ')}
+    django-admin startproject blog .; cat ../view.py >>blog/urls.py
+    musterctl apply --yes --project proxy ${proxy}
+    musterctl env set blog PIP_NO_INDEX=1 PIP_FIND_LINKS=/opt/wheels
+    musterctl new django --host blog.test --with postgres`);
+});
+
+afterAll(async () => {
+  await lab.down();
+  rmSync(mirror, { recursive: true });
+});
+
+test('a machine without python3-venv names the command that installs it', async () => {
+  await expect(sh('musterctl apply --yes units')).rejects.toThrow('--install python3-venv');
+});
+
+test('the migration and the web servers run in the environment of requirements.txt', async () => {
+  await install('python3-venv');
+  await sh('musterctl apply --yes units');
+
+  expect(await get('/')).toMatch(/^first 0 \/srv\/blog\/\.venv\//);
+  expect(await get('/static/admin/css/base.css')).toContain('body');
+  expect(await sh('musterctl run blog-web -- gunicorn --version')).toMatch(/^gunicorn /);
+});
+
+test('a change of the sources installs nothing', async () => {
+  const said = await sh('sed -i s/first/second/ blog/urls.py; musterctl apply --yes units 2>&1');
+
+  expect(said).toContain('The requirements are unchanged');
+  expect(await get('/')).toMatch(/^second 0 /);
+});
