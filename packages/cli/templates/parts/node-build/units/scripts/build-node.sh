@@ -178,7 +178,9 @@ manager=$(choose_manager)
 provide_tools "$manager"
 
 key=$(dependencies_key)
-if [[ -f $INSTALLED/key && $(<"$INSTALLED/key") == "$key" ]]; then
+# An addon among the sources is compiled outside of node_modules, so the kept copy lacks it.
+own_addon=$(find . -name binding.gyp -print -quit)
+if [[ -z $own_addon && -f $INSTALLED/key && $(<"$INSTALLED/key") == "$key" ]]; then
   reuse_dependencies "$manager"
 else
   install_dependencies "$manager" "$key"
