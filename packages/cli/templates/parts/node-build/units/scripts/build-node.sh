@@ -83,7 +83,7 @@ provide_tools() {
 
   # "node" alone cannot load the packages of Yarn's Plug'n'Play.
   if [[ $package == @yarnpkg/* ]]; then
-    export YARN_NODE_LINKER=node-modules YARN_INSTALL_STATE_PATH=node_modules/.yarn-install-state.gz
+    export YARN_NODE_LINKER=node-modules YARN_INSTALL_STATE_PATH=$PWD/node_modules/.yarn-install-state.gz
     export YARN_ENABLE_TELEMETRY=0
   fi
   if [[ -n ${NPM_CONFIG_REGISTRY:-} ]]; then
@@ -110,7 +110,7 @@ dependencies_key() {
 # Runs the package manager $1. If node_modules is complete, that only runs the project's own scripts.
 run_install() {
   case $1 in
-    pnpm@*) pnpm install --frozen-lockfile --prod=false ;;
+    pnpm@*) pnpm install --frozen-lockfile --prod=false --config.optimistic-repeat-install=false ;;
     yarn@1*) yarn install --frozen-lockfile --non-interactive --production=false ;;
     yarn@*) yarn install --immutable ;;
     *)
@@ -147,7 +147,17 @@ reuse_dependencies() {
   cp -a "$how" "$INSTALLED/files/." .
 
   # These scripts can generate files from the sources, which have changed.
-  if any_manifest_has '"((pre|post)?install|prepare)" *:'; then run_install "$1"; fi
+  if ! any_manifest_has '"((pre|post)?install|prepare)" *:'; then return; fi
+  if [[ $1 == yarn@[2-9]* ]]; then run_postinstall_of_workspaces; else run_install "$1"; fi
+}
+
+# From version 2 on, Yarn remembers that it has run these scripts.
+run_postinstall_of_workspaces() {
+  local folders folder
+  folders=$(yarn workspaces list --json | sed -E 's/.*"location":"([^"]*)".*/\1/')
+  while read -r folder; do
+    if grep -q '"postinstall" *:' "$folder/package.json"; then (cd "$folder" && yarn run postinstall </dev/null); fi
+  done <<<"$folders"
 }
 
 remove_dev_dependencies() {
