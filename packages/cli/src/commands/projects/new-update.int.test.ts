@@ -46,7 +46,9 @@ beforeEach(async () => {
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const { port } = server.address() as AddressInfo;
-  writeFiles(cli().dir, { '.curlrc': `connect-to = ::127.0.0.1:${port}\ninsecure\nnoproxy = *\n` });
+  writeFiles(cli().dir, {
+    '.curlrc': `connect-to = "::127.0.0.1:${port}"\ninsecure\nnoproxy = *\n`,
+  });
 });
 afterEach(() => server.close().closeAllConnections());
 
