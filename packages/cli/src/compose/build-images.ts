@@ -1,10 +1,13 @@
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import type { ImageBuild } from '@muster/project-files';
 import { CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
+
+let exportsFolder: string | undefined;
 
 /**
  * Builds images, and exports each as a folder with one file for each layer.
@@ -27,12 +30,13 @@ export async function buildImages(
     throw new CommandFailedError(
       'building an image needs the buildx plugin of Docker: install docker-buildx or docker-buildx-plugin',
     );
-  const top = mkdtempSync(join(tmpdir(), 'muster-images-'));
-  process.once('exit', () => rmSync(top, { recursive: true, force: true }));
+  const top = mkdtempSync(join((exportsFolder ??= makeExportsFolder()), 'build-'));
   for (const { service, source, flags, context: cwd, ...build } of builds) {
-    const run = (command: string, ...args: string[]): void => {
+    const run = async (command: string, ...args: string[]): Promise<void> => {
       // Standard output is reserved for the plan.
-      if (spawnSync(command, args, { cwd, stdio: ['ignore', 2, 2] }).status !== 0)
+      const child = spawn(command, args, { cwd, stdio: ['ignore', 2, 2] });
+      const [status] = await once(child, 'close').catch(() => [null]);
+      if (status !== 0)
         throw new CommandFailedError(
           `${command} ${args[0]} failed for ${service}: nothing was changed`,
         );
@@ -42,13 +46,13 @@ export async function buildImages(
     context.terminal.printError(`Building ${service} for ${platform} with ${program}`);
     // Docker's provenance has the time of the build, which would make each image a new one.
     const own = program === 'podman' ? '--format=docker' : '--provenance=false';
-    run(program, 'build', own, `--platform=${platform}`, `--tag=${tag}`, ...flags, '.');
+    await run(program, 'build', own, `--platform=${platform}`, `--tag=${tag}`, ...flags, '.');
     if (program === 'podman')
-      run(program, 'save', '--quiet', '--format=oci-dir', '-o', folder, tag);
+      await run(program, 'save', '--quiet', '--format=oci-dir', '-o', folder, tag);
     else {
       mkdirSync(folder);
-      run(program, 'save', '-o', join(top, '.tar'), tag);
-      run('tar', '-xf', join(top, '.tar'), '-C', folder);
+      await run(program, 'save', '-o', join(top, '.tar'), tag);
+      await run('tar', '-xf', join(top, '.tar'), '-C', folder);
     }
     if (!existsSync(join(folder, 'oci-layout')))
       throw new CommandFailedError(`${program} exports no OCI images: use Docker 25 or later`);
@@ -56,6 +60,23 @@ export async function buildImages(
     volumes.set(source, volumesOf(program, tag));
   }
   return { folders, volumes };
+}
+
+/** Images are large and may have secrets, so this folder is removed after a signal too. */
+function makeExportsFolder(): string {
+  const folder = mkdtempSync(join(tmpdir(), 'muster-images-'));
+  const remove = (): void => rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  process.once('exit', remove);
+
+  const onSignal = (signal: NodeJS.Signals): void => {
+    // Code that handles the signal ends the process in its own time.
+    if (process.listenerCount(signal) > 1) return;
+    remove();
+    process.off(signal, onSignal).kill(process.pid, signal);
+  };
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+    process.prependListener(signal, onSignal);
+  return folder;
 }
 
 function volumesOf(program: string, tag: string): string[] {

@@ -1,6 +1,6 @@
 // needs: git
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createApiClient } from '@muster/client';
 import { writeFiles } from '@muster/project-files/testing';
 import { m1, useCliCluster } from '../testing/cli-cluster.ts';
@@ -15,7 +15,7 @@ const podman = `#!/bin/sh
 case $1 in
   build) echo "$*" >>"$HOME/builds"; ! grep -q FAIL Dockerfile ;;
   save) mkdir "$5" && echo '{}' >"$5/oci-layout" && wc -l <"$HOME/builds" >"$5/index.json" ;;
-  image) echo '[{}]' ;;
+  image) echo '[{}]'; if test -e "$HOME/interrupt"; then kill -INT $PPID; fi ;;
 esac
 `;
 
@@ -25,6 +25,7 @@ const run = (...args: string[]) =>
   cli().run('musterctl', args, {
     MUSTER_ENDPOINT: cli().socket,
     HOME: cli().dir,
+    TMPDIR: cli().dir,
     PATH: `${cli().dir}:${process.env['PATH']}`,
   });
 const apply = (...args: string[]) => run('apply', '--yes', '--no-block', 'app/units', ...args);
@@ -110,6 +111,13 @@ test('a failed build stores nothing, and a .env in the context gets a warning', 
     err: expect.stringMatching(/secrets of \.env.*podman build failed/s),
   });
   expect((await createApiClient({ endpoint: cli().socket }).projects()).projects).toEqual([]);
+});
+
+test('an interrupted apply leaves no exported image', async () => {
+  writeFileSync(`${cli().dir}/interrupt`, '');
+  expect((await apply()).out).not.toContain('is stored');
+  expect(builds()).toHaveLength(1);
+  expect(readdirSync(cli().dir).filter((name) => name.startsWith('muster-images-'))).toEqual([]);
 });
 
 test('with two architectures, each container has to name its platform', async () => {
