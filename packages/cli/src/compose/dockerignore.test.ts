@@ -5,10 +5,10 @@ test.each([
   ['log', 'app/log', false],
   ['log', 'login.rb', false],
   ['*.md', 'README.md', true],
-  ['*.md', 'docs/page.md', false],
+  ['*.md', 'notes/page.md', false],
   ['**/*.md', 'README.md', true],
-  ['**/*.md', 'docs/a/page.md', true],
-  ['docs/**', 'docs/a/page.md', true],
+  ['**/*.md', 'notes/a/page.md', true],
+  ['notes/**', 'notes/a/page.md', true],
   ['/tmp/*\n!/tmp/.keep', 'tmp/.keep', false],
   ['!tmp/.keep\ntmp', 'tmp/.keep', true],
   ['\uFEFF./tmp/ \r\n', 'tmp/a', true],
@@ -26,7 +26,7 @@ test.each([
   ['*\n!src/main', 'src', false],
   ['*\n!**/*.go', 'src', false],
   ['*\n!src/*/main', 'src/a', false],
-  ['*\n!src/*.go', 'docs', true],
+  ['*\n!src/*.go', 'notes', true],
 ])('with %j, the whole folder %s is left out: %s', (rules, path, expected) => {
   expect(parseDockerignore(rules)(path, true)).toBe(expected);
 });
