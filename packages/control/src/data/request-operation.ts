@@ -178,13 +178,18 @@ export function withoutOperationOf(snapshot: ClusterSnapshot, unit: string): Clu
   return { ...snapshot, dataOperations };
 }
 
-/** Returns the snapshot for planning a unit's return to its old data, which no cordon prevents. */
+/**
+ * Returns the snapshot for planning a unit's return to its old data. A cordon or drain does not
+ * prevent that, but a reboot that has begun does.
+ */
 export function forWayBack(
   snapshot: ClusterSnapshot,
   { unit, original }: Pick<DataOperationState, 'unit' | 'original'>,
 ): ClusterSnapshot {
   const maintenance = new Map(snapshot.maintenance);
-  if (original !== undefined) maintenance.delete(original.machine);
+  const machine = original?.machine ?? '';
+  const task = maintenance.get(machine)?.task;
+  if (task?.type !== 'reboot' || task.state === 'waiting') maintenance.delete(machine);
   return { ...withoutOperationOf(snapshot, unit), maintenance };
 }
 
