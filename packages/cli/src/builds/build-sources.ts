@@ -1,7 +1,7 @@
-import { readFileSync, realpathSync } from 'node:fs';
+import { readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join, posix, relative, resolve, sep } from 'node:path';
 import { tryOrNull } from '@muster/core';
-import { listIgnoredByGit } from '@muster/project-files';
+import { findRepositoryRoot, listIgnoredByGit } from '@muster/project-files';
 import type { BuildSettings } from '@muster/project-files';
 import { parseIgnoreRules } from '../files/ignore-rules.ts';
 import type { FileSourceListing, FileSourceLocator } from '../files/listing.ts';
@@ -67,7 +67,7 @@ function pathInside(top: string, path: string): string | null {
 
 /** Outside of a repository, the .gitignore at the top counts. `!NAME` in .musterignore overrides git. */
 async function gitIgnoreTest(top: string, listing: FileSourceListing): Promise<PathTest> {
-  const listed = await listIgnoredByGit(top);
+  const listed = await ignoredInRepository(top);
   const file = listed === null ? tryOrNull(() => readFileSync(join(top, '.gitignore'))) : null;
   // `readBundle` reports a .musterignore that cannot be read.
   const own = await parseIgnoreRules(tryOrNull(() => listing.rules())).catch(() => null);
@@ -80,6 +80,19 @@ async function gitIgnoreTest(top: string, listing: FileSourceListing): Promise<P
     const isIgnored = listed?.has(name) ?? rules.isLeftOut(path, isFolder);
     return isIgnored && own?.isAllowed(name) !== true;
   };
+}
+
+/** Returns null if the folder is in no repository, or in one that ignores all of it. */
+async function ignoredInRepository(top: string): Promise<ReadonlySet<string> | null> {
+  const root = findRepositoryRoot(top);
+  // The manual's pre-commit hook marks the top of its copy with an empty .git.
+  if (root === null || tryOrNull(() => readdirSync(join(root, '.git')).length) === 0) return null;
+
+  const paths = await listIgnoredByGit(top);
+  if (paths !== null) return paths.includes('./') ? null : new Set(paths);
+  throw new FileSourceError(
+    `git cannot list the ignored files of ${top}, which must not be sent: make "git status" work there`,
+  );
 }
 
 /** git has no empty folders, so they would make one commit differ from clone to clone. */

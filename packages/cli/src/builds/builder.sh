@@ -82,7 +82,7 @@ kill_when_disk_is_full() {
 run_command() {
   local group watcher status=0
   env --chdir="$work" BUILD_CACHE="$top/cache" HOME="$top/home" TMPDIR="$top/tmp" \
-    setsid sh -c "$1" </dev/null >&2 9<&- &
+    setsid sh -ec "$1" </dev/null >&2 9<&- &
   group=$!
   kill_when_disk_is_full "$group" </dev/null &>/dev/null 9<&- &
   watcher=$!

@@ -54,6 +54,23 @@ test.each(['with', 'without'])(
   },
 );
 
+test('what an inner repository ignores is no source, and a failing git is an error', async () => {
+  git('init');
+  git('init', 'lib');
+  write({ 'lib/.gitignore': 'local.json\n', 'lib/lib.c': '1' });
+  const before = await key();
+  write({ 'lib/local.json': '{}' });
+  expect(await key()).toBe(before);
+
+  write({ '.git/config': '[broken' });
+  expect((await run('plan shop/units')).err).toContain('git cannot list the ignored files');
+});
+
+test('a build whose output no unit names is refused', async () => {
+  write({ 'units/web.service': `${simple}[X-Fleet]\nFiles=dist:/srv/shop\n`, 'units/dist': 'old' });
+  expect((await run('plan shop/units')).err).toContain('muster.yaml:2: nothing would be built');
+});
+
 test('the key has the project and the values of the named variables, but no others', async () => {
   const none = await key();
   await run('env set shop PASSWORD=1');
@@ -65,6 +82,8 @@ test('the key has the project and the values of the named variables, but no othe
 });
 
 test('lint checks the sources, and does not miss the output', async () => {
+  // The pre-commit hook of the manual makes such a folder.
+  mkdirSync(path.join(current().dir, 'shop/.git'));
   expect(await run('lint shop/units')).toMatchObject({ status: 0 });
   rmSync(path.join(current().dir, 'shop/.gitignore'));
   write({ '.env': 'PASSWORD=1' });

@@ -198,8 +198,9 @@ export class ProjectBuild implements BuildOutputs {
     } finally {
       progress.close();
     }
-    if (this.shipped?.units.length === 0)
-      warn(`nothing is built, because no Files= line names a path in ${settings.source}`);
+    if (this.shipped?.units.length !== 0) return;
+    const message = `nothing would be built, because no Files= line names a path that is in ${settings.source} but not in the directory of the units: correct one of them, or write "source: ." if muster.yaml is beside the sources`;
+    this.#problems.push(at(message));
   }
 
   /** Returns the `files:` of muster.yaml as a unit, with the lines for one architecture or all. */

@@ -42,7 +42,7 @@ export interface BuildJob {
 /** The number of tries to find a machine whose memory is really free. */
 const maxAttempts = 8;
 /** This only decides whether a failure gets a hint. */
-const mentionsCompiler = /gyp|\b(?:gcc|cc|make|compiler)\b|[gc]\+\+/;
+const mentionsCompiler = /gyp|\b(?:gcc|C compiler)\b|\b(?:cc|make)[:'`]|\b[gc]\+\+/;
 
 /** Returns a key that each output gets, which records where the project's build cache is. */
 export function builtOnKey(project: string, machine: string): string {

@@ -20,20 +20,21 @@ export async function applyDirectories(
   const read = (mayBuild: boolean) => readDesiredProject(context, paths, { ...options, mayBuild });
   const { plan: approved, ...others } = options;
   const planned = await read(approved === undefined);
-  if (!planned.unbuilt?.size || (await acceptedBase(context, planned, approved)) === null)
-    return applyProject(context, planned, options);
+  const base = planned.unbuilt?.size ? await acceptedBase(context, planned, approved) : null;
+  if (base === null) return applyProject(context, planned, options);
 
   // Images are built while the directories are read, so an approved plan needs a second reading.
   let built = approved === undefined ? planned : await read(true);
   await runInterruptibly(async (signal) => {
     built = (await built.build?.(signal)) ?? built;
   });
-  if (approved === undefined) return applyProject(context, built, options);
 
-  const base = await acceptedBase(context, planned, approved);
-  if (base === null) return applyProject(context, planned, options);
-  const request = { ...built.request, base };
-  return applyProject(context, { ...built, request }, { ...others, yes: true });
+  // With `base`, musterd refuses to overwrite an undo, a destroy or an apply made during the build.
+  const change = { ...built, request: { ...built.request, base } };
+  if (approved === undefined) return applyProject(context, change, options);
+  if ((await acceptedBase(context, planned, approved)) === null)
+    return applyProject(context, planned, options);
+  return applyProject(context, change, { ...others, yes: true });
 }
 
 /** Returns the project's revision, or null if `applyProject` would refuse the plan, and say why. */

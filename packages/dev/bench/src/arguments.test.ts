@@ -20,7 +20,10 @@ test('the default is the short run on the installed shape', () => {
 
 test.each([
   ['--shape big', 'the shapes are installed and own-etcd'],
-  ['--only nothing', 'the cases that can run alone are apply, backup, blue-green, containers'],
+  [
+    '--only nothing',
+    'the cases that can run alone are apply, backup, blue-green, build, containers',
+  ],
   ['--only start --quick', 'has no quick form'],
   ['--only names --shape installed', 'boots machines of its own'],
   ['--parts small', '--parts needs --only blue-green, files, deploy or nomad'],

@@ -1,5 +1,5 @@
 import { existsSync, realpathSync } from 'node:fs';
-import { basename, dirname, isAbsolute } from 'node:path';
+import { basename, dirname, isAbsolute, join, posix } from 'node:path';
 import { tryOrNull } from '@muster/core';
 import { findRepositoryRoot } from './disk-tree.ts';
 import { hasUnitType, musterYamlFileName } from './file-names.ts';
@@ -77,14 +77,26 @@ export async function notIgnoredByGit(
 }
 
 /**
- * Returns what git ignores in a folder, with a `/` after each folder. Null if the folder is in no
- * repository or is ignored itself, or if git cannot be used there.
+ * Returns what git ignores in a folder of a repository and in its submodules, with a `/` after each
+ * folder. It has `./` if the folder itself is ignored. Null if git is missing or fails.
  */
-export async function listIgnoredByGit(folder: string): Promise<ReadonlySet<string> | null> {
-  if (findRepositoryRoot(folder) === null) return null;
-  const list = ['ls-files', '-z', '--others', '--ignored', '--exclude-standard', '--directory'];
-  const paths = (await git(folder, list, listingLimitMs))?.split('\0');
-  return paths === undefined || paths.includes('./') ? null : new Set(paths);
+export async function listIgnoredByGit(folder: string): Promise<string[] | null> {
+  const list = async (...flags: string[]) => {
+    const words = ['ls-files', '-z', '--others', '--exclude-standard', ...flags];
+    return (await git(folder, words, listingLimitMs))?.split('\0').slice(0, -1);
+  };
+  const [ignored, kept] = await Promise.all([list('--ignored', '--directory'), list('--cached')]);
+  if (ignored === undefined || kept === undefined) return null;
+
+  // git lists a submodule or another inner repository as one entry.
+  for (const inner of kept.filter(
+    (path) => path !== './' && existsSync(join(folder, path, '.git')),
+  )) {
+    const paths = await listIgnoredByGit(join(folder, inner));
+    if (paths === null) return null;
+    for (const path of paths) ignored.push(posix.join(inner, path));
+  }
+  return ignored;
 }
 
 /** Checks if a `git status` entry is a change. Ignored files count only if muster reads them. */

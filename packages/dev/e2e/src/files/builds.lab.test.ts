@@ -1,4 +1,4 @@
-// lab: 60 s
+// lab: 75 s
 // needs: git root:trixie
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -128,8 +128,19 @@ test('a link in the output is not followed', async () => {
 });
 
 test('a missing compiler is named with the command that installs it', async () => {
-  await put({ 'units/muster.yaml': settings('gcc -o dist main.c') });
+  await put({ 'units/muster.yaml': settings('gcc -o dist main.c; true') });
   expect(await apply()).toMatch(/musterctl setup \S+ --install gcc,[^]*status 1$/);
+});
+
+test('an undo during a build is not overwritten', async () => {
+  const go = '/var/cache/private/muster-build/shop/cache/go';
+  const command = `echo begun; until test -e ${go}; do sleep 0.1; done; cp main.txt dist`;
+  await put({ 'units/muster.yaml': settings(command), 'units/shop.service': unit() });
+  const output = await sh(`musterctl apply --yes units >/tmp/first 2>&1 &
+    until grep -qs begun /tmp/first || ! kill -0 $!; do sleep 0.1; done
+    musterctl rollout undo shop 1 >/dev/null; touch ${go}; wait; cat /tmp/first`);
+  expect(output).toContain('project shop has changed since the plan');
+  expect(await page()).toBe('one Shop');
 });
 
 test('sync builds a commit once, and does not repeat a failed build at once', async () => {
