@@ -41,6 +41,14 @@ export function hasResticPassword(path: string, content: Buffer): boolean {
   return !isExample && resticPassword.test(content.toString());
 }
 
+/** Detects a literal token or password in npm's settings. A reference to a variable is none. */
+export function hasNpmToken(path: string, content: Buffer): boolean {
+  if (!/(?:^|\/)\.npmrc$/.test(path) || inLibrary.test(path)) return false;
+  return /^[^#;\n]*_(?:auth|authToken|password)[ \t]*=[ \t]*["']?[^\s"'$]/m.test(
+    content.toString(),
+  );
+}
+
 /** Recognises an unencrypted backup of a cluster by its first bytes, also after gunzip or tar -x. */
 export function isClusterBackup(path: string, start: Uint8Array): boolean {
   const head = Buffer.from(start.buffer, start.byteOffset, Math.min(start.length, 2048));

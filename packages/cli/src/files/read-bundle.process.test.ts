@@ -342,3 +342,15 @@ test('a foreign .venv and the links of Windows cause one warning each', async ()
     expect.stringContaining('dist/.venv/pyvenv.cfg needs the Python in /opt/homebrew/bin,'),
   ]);
 });
+
+test('an .npmrc causes a warning only if it has a token', async () => {
+  writeFiles(at('dist'), {
+    '.npmrc': '//npm.example.org/:_authToken=abc\n',
+    'web/.npmrc': '//npm.example.org/:_authToken=${NPM_TOKEN}\n',
+  });
+  const warnings: string[] = [];
+
+  await readListing(listDiskSource(at('dist')), (text) => warnings.push(text));
+
+  expect(warnings).toEqual([expect.stringContaining('dist/.npmrc may have secrets')]);
+});

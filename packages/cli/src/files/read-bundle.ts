@@ -6,6 +6,7 @@ import type { Manifest, ManifestEntry } from '@muster/core/files';
 import { describeFsError } from '@muster/project-files';
 import {
   hasEmbeddedPrivateKey,
+  hasNpmToken,
   hasResticPassword,
   hasWindowsShebang,
   isClusterBackup,
@@ -204,7 +205,8 @@ function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading):
     warn(
       `${displayPath(label, path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
     );
-  else if (isNamedEnvFile(path) && !rules.isAllowed(path)) refusals.warnOfEnvFile(path);
+  else if ((isNamedEnvFile(path) || hasNpmToken(path, content)) && !rules.isAllowed(path))
+    refusals.warnOfEnvFile(path);
 }
 
 /** Names only the first, because pnpm makes thousands. */

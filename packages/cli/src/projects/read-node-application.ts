@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { succeeds } from '@muster/core';
 import { CommandFailedError } from '../args/errors.ts';
+import { hasNpmToken } from '../files/content-checks.ts';
 import { execLine, readIfPresent, readPackageJson } from './application-files.ts';
 import type { Application, Choices, PackageJson } from './application-files.ts';
 import { readWantedNode } from './choose-node-pin.ts';
@@ -102,12 +103,16 @@ function readBuild(
     .flatMap((step) => /^(?:pnpm|yarn|bun)\b/.exec(step) ?? [])
     .map((name) => `The units have node, npm and npx, but no ${name}: use "npm run" or "npx".`);
   // A committed .npmrc has settings that the installation needs, but a token must not be stored.
-  const hasNpmToken = /^[^#;\n]*_(?:auth|authToken|password)\s*=\s*"?[^\s"$]/m.test(
-    readIfPresent('.npmrc') ?? '',
-  );
-  if (hasNpmToken)
+  const npmrc = readIfPresent('.npmrc');
+  const hasToken = npmrc !== null && hasNpmToken('.npmrc', Buffer.from(npmrc));
+  if (hasToken)
     warnings.push(
       `.npmrc has a token, so it is not sent. Write \${NPM_TOKEN} in its place, remove .npmrc from .musterignore, and run: musterctl env set ${project} NPM_TOKEN`,
+    );
+
+  if (existsSync('.env.production'))
+    warnings.push(
+      `.env.production is not sent, so the build would lack its values. Run: musterctl env import ${project} .env.production`,
     );
 
   const sources = pinnedFileSources(pin, project);
@@ -116,7 +121,7 @@ function readBuild(
     buildRuntime: sources.map((source) => `    - ${source}`).join('\n'),
     needsLibatomic: needsLibatomic(nodeVersionOf(pin) ?? ''),
     omitDev: canOmitDevDependencies(manifest, steps),
-    sendsNpmrc: !hasNpmToken,
+    sendsNpmrc: npmrc !== null && !hasToken,
   };
   return { values, warnings };
 }

@@ -235,6 +235,12 @@ test.each([
   expect(read('.musterignore').includes('.npmrc')).toBe(isLeftOut);
 });
 
+test('new warns that the build does not get .env.production', async () => {
+  writeFiles(cli().dir, { '.env.production': 'NEXT_PUBLIC_A=1' });
+  const { out } = await run('new nextjs --project shop');
+  expect(out).toContain('musterctl env import shop .env.production');
+});
+
 test.each([
   [{ '.nvmrc': 'system' }, 'give one with --node'],
   [{ 'package.json': '{ "dependencies": { "ui": "workspace:*" } }' }, 'top of the workspace'],

@@ -96,6 +96,8 @@ dependencies_key() {
   local inputs=(
     -name package.json -o -name package-lock.json -o -name npm-shrinkwrap.json -o -name 'pnpm-*.yaml'
     -o -name yarn.lock -o -name .npmrc -o -name '.yarnrc*' -o -name '.pnpmfile.*' -o -name '*.patch'
+    # The installation of Prisma generates its client from the schema.
+    -o -name '*.prisma'
   )
   # Any file may belong to a local package, of which the installation can have a copy.
   if any_manifest_has '": *"file:'; then inputs=(-true); fi
