@@ -1,10 +1,10 @@
 import { readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join, posix, relative, resolve, sep } from 'node:path';
 import { tryOrNull } from '@muster/core';
-import { findRepositoryRoot, listIgnoredByGit } from '@muster/project-files';
+import { findRepositoryRoot, listIgnoredByGit, musterYamlFileName } from '@muster/project-files';
 import type { BuildSettings } from '@muster/project-files';
 import { parseIgnoreRules } from '../files/ignore-rules.ts';
-import type { FileSourceListing, FileSourceLocator } from '../files/listing.ts';
+import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from '../files/listing.ts';
 import { FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { manifestOf, readBundle } from '../files/read-bundle.ts';
@@ -34,21 +34,23 @@ export async function readBuildSources(
 
   const isOnDisk = listing.kind === 'disk';
   const unitDirectories = layers
-    .map((layer) => pathInside(top, isOnDisk ? realpathSync.native(layer) : layer))
-    .filter((path) => path !== null && path !== '');
+    .flatMap((layer) => pathInside(top, isOnDisk ? realpathSync.native(layer) : layer) ?? [])
+    .filter((path) => path !== '');
   const isOfUnits = (path: string): boolean =>
     unitDirectories.some((each) => `${path}/`.startsWith(`${each}/`));
   const isIgnored = isOnDisk ? await gitIgnoreTest(top, listing) : () => false;
 
-  const selected: FileSourceListing = {
-    ...listing,
-    list: (isLeftOut) =>
-      listing.list(
+  const list: FileSourceListing['list'] = (isLeftOut) => {
+    const entries = [
+      ...listing.list(
         (path, isFolder) =>
           isOfUnits(path) || isLeftOut(path, isFolder) || isIgnored(path, isFolder),
       ),
+    ];
+    unitDirectories.push(...layersBeside(unitDirectories, entries));
+    return entries.filter(({ path }) => !isOfUnits(path));
   };
-  const bundle = withoutEmptyFolders(await readBundle(selected, { ...options, label }));
+  const bundle = withoutEmptyFolders(await readBundle({ ...listing, list }, { ...options, label }));
 
   return {
     bundle: { ...bundle, path: top },
@@ -57,6 +59,15 @@ export async function readBuildSources(
       return path === null || isOfUnits(path) ? null : path;
     },
   };
+}
+
+/** Finds layers that the command does not name, so that a change for staging leaves production alone. */
+function layersBeside(named: readonly string[], entries: readonly FileSourceEntry[]): string[] {
+  const parents = new Set(named.map((path) => posix.dirname(path)));
+  return entries
+    .filter(({ path }) => path.endsWith(`/${musterYamlFileName}`))
+    .map(({ path }) => posix.dirname(path))
+    .filter((folder) => parents.has(posix.dirname(folder)));
 }
 
 /** The paths of a commit are relative, and are taken to begin at `/`. */

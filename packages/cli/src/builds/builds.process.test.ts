@@ -43,6 +43,8 @@ test.each(['with', 'without'])(
     write({
       'node_modules/sharp/sharp.node': Buffer.from('cffaedfe0c000001', 'hex'),
       '.DS_Store': 'x',
+      'staging/muster.yaml': 'environment: staging\n',
+      'staging/web.service.d/nice.conf': '[Service]\nNice=2\n',
       '.env': 'PASSWORD=1',
       'units/web.service': unit('Nice=1\n'),
     });
