@@ -38,12 +38,10 @@ export async function buildRows(lab: Lab, add: AddRows): Promise<void> {
     const musterctl = await musterctlOf(cluster);
 
     step('the first apply of both projects');
-    for (const project of ['plain', 'built'])
-      await changeAndApply(musterctl, `${top}/${project}`, []);
+    for (const project of ['plain', 'built']) await changeAndApply(musterctl, `${top}/${project}`);
     execFileSync('sync', ['--file-system', top]);
 
-    await compare(musterctl, top, [], add);
-    await compare(musterctl, top, ['--no-block'], add);
+    await compare(musterctl, top, add);
   } finally {
     await lab.down();
     execFileSync('rm', ['-r', top]);
@@ -60,21 +58,20 @@ function writeProject(top: string, project: string, build: string): void {
   );
 }
 
-async function compare(musterctl: Musterctl, top: string, flags: string[], add: AddRows) {
-  const command = ['apply', ...flags].join(' ');
-  step(`${command} after a change of one line`);
+async function compare(musterctl: Musterctl, top: string, add: AddRows) {
+  step('apply after a change of one line');
   const [plain, built]: [number[], number[]] = [[], []];
   let hasReinstalled = false;
   for (let sample = 1; sample <= samples; sample += 1) {
-    plain.push((await changeAndApply(musterctl, `${top}/plain`, flags)).ms);
-    const { ms, log } = await changeAndApply(musterctl, `${top}/built`, flags);
+    plain.push((await changeAndApply(musterctl, `${top}/plain`)).ms);
+    const { ms, log } = await changeAndApply(musterctl, `${top}/built`);
     built.push(ms);
     hasReinstalled ||= log.includes(installing);
   }
 
   const [ms, floorMs] = [percentile(built, 0.5), percentile(plain, 0.5)];
   add({
-    what: `${command} with build:, 20,000 installed files, one line changed, p50`,
+    what: 'apply with build:, 20,000 installed files, one line changed, p50',
     measured: `${seconds(ms)}, ${hasReinstalled ? 'with' : 'no'} reinstallation`,
     floor: `${seconds(floorMs)} (without build:)`,
     ratio: ms / floorMs,
@@ -82,16 +79,15 @@ async function compare(musterctl: Musterctl, top: string, flags: string[], add: 
   });
 }
 
-async function changeAndApply({ file, args }: Musterctl, folder: string, flags: readonly string[]) {
-  const apply = (...more: readonly string[]) =>
-    promisify(execFile)(file, [...args, 'apply', '--yes', ...more, `${folder}/units`]);
+async function changeAndApply({ file, args }: Musterctl, folder: string) {
   writeFileSync(`${folder}/main.pl`, `# ${process.hrtime.bigint()}\n${listener}\n`);
 
   const began = performance.now();
-  const { stderr: log } = await apply(...flags);
-  const ms = performance.now() - began;
-
-  // The rollout must not go on during the next sample.
-  if (flags.length > 0) await apply();
-  return { ms, log };
+  const { stderr } = await promisify(execFile)(file, [
+    ...args,
+    'apply',
+    '--yes',
+    `${folder}/units`,
+  ]);
+  return { ms: performance.now() - began, log: stderr };
 }
