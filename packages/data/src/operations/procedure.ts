@@ -163,7 +163,8 @@ export abstract class DataProcedure<Step extends string> {
 
     // The start may take long, or need a unit whose data another operation brings to this machine.
     this.unlock();
-    const failed = this.state.skipsStartCheck ? null : await host.awaitStart?.(services);
+    const failed = this.state.skipsStartCheck ? undefined : await host.awaitStart?.(services);
+    if (failed === null) await this.#assertResponds(machine);
     if (!failed || failed.isStopped) {
       const timers = this.state.launched.filter((unit) => !services.includes(unit));
       await this.writeState(timers, 'launched');
@@ -278,6 +279,17 @@ export abstract class DataProcedure<Step extends string> {
   }
 
   /** Takes no lock, because it changes nothing. */
+  /**
+   * The states of a machine that has lost power stay `active` until its lease ends, which can be
+   * later than `MinReadySec=`. So they prove a start only if the machine still answers afterwards.
+   * Any answer will do, also a failure of the step.
+   */
+  async #assertResponds(machine: string): Promise<void> {
+    await this.#readLog(this.state.unit, machine, this.host.clock.now()).catch((error: unknown) => {
+      if (error instanceof ContactLostError || !(error instanceof CommandFailedError)) throw error;
+    });
+  }
+
   async #readLog(unit: string, machine: string, since: number): Promise<string[]> {
     const { host, state } = this;
     const steps = host.steps(await host.helperOn(machine), state.kind, state.id);

@@ -86,9 +86,9 @@ test('a destroyed project returns to its data and its URL', async () => {
 test('a restore brings the data back, and keeps a newer password', async () => {
   await script(`admin -c 'CREATE EXTENSION pg_stat_statements'`);
   const [, id] = /as the snapshot (\w+)/.exec(await sh('musterctl data backup shop-db')) ?? [];
-  await sh(
-    `echo DATABASE_URL=postgres://app:it%27s@${url.host}/app | musterctl credential set shop-db-url`,
-  );
+  await sh(`musterctl run shop-db -- env | grep -E '^(DATABASE_URL|DB_[A-Z]+)=' |
+    sed -E "/^DB_/s/[0-9a-f]{64}/\\"it's\\"/; s/[0-9a-f]{64}/it%27s/" |
+    musterctl credential set shop-db-url`);
   await script(`psql -c 'DROP TABLE runs'`);
   await sh(`musterctl data restore --yes --snapshot ${id} shop-db`);
   await untilText(() => script(`psql -Atc 'TABLE runs'`), '1\n2');
