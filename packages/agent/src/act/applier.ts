@@ -76,7 +76,10 @@ interface Delay {
   readonly until: number;
   /** The mod revision of the failed assignment, or 0 if none. A newer one is tried at once. */
   readonly revision: number;
+  readonly untilIfDown: number;
 }
+
+const longestDelayIfDownMs = 60_000;
 
 /** The task cannot be carried out on this machine. `message` is shown to the user. */
 class RefusedHere extends MusterError {
@@ -107,10 +110,15 @@ export class Applier {
     return this.#problems;
   }
 
-  /** Returns whether the agent still has to wait before it tries this assignment again. */
-  isDelayed(unit: string, revision: number): boolean {
+  /**
+   * Returns whether the agent still has to wait before it tries this assignment again.
+   * @param isDown - whether the unit has a file on this machine, but does not run. The long backoff
+   * of a failed pull must not keep an old version down that could start.
+   */
+  isDelayed(unit: string, revision: number, isDown: boolean): boolean {
     const delay = this.#delays.get(unit);
-    return delay?.revision === revision && this.#options.clock.monotonic() < delay.until;
+    if (delay?.revision !== revision) return false;
+    return this.#options.clock.monotonic() < (isDown ? delay.untilIfDown : delay.until);
   }
 
   /** Cancels the backoff of all units that have a problem, because its cause may be gone. */
@@ -359,7 +367,8 @@ export class Applier {
     const isInARow = before?.revision === revision && now - before.until < forgetMs;
     const failures = isInARow ? before.failures + 1 : 1;
     const delayMs = backoffMs(failures, firstMs, longestMs);
-    this.#delays.set(unit, { failures, revision, until: now + delayMs });
+    const untilIfDown = now + Math.min(delayMs, longestDelayIfDownMs);
+    this.#delays.set(unit, { failures, revision, until: now + delayMs, untilIfDown });
     return delayMs;
   }
 

@@ -1,3 +1,4 @@
+import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { planUnitTask } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 import type { Applier } from './applier.ts';
@@ -28,7 +29,8 @@ export class TaskPlanner {
       const { unit, assignment, loaded } = input;
       const revision = assignment?.modRevision ?? 0;
       const compared = this.#comparison.compare(input);
-      if (compared === null || this.#applier.isDelayed(unit, revision)) continue;
+      const isDown = input.fileHash !== null && !isRunningOrChanging(loaded);
+      if (compared === null || this.#applier.isDelayed(unit, revision, isDown)) continue;
       const task = plan(compared, facts);
       const isActive = loaded?.activeState === 'active' && loaded.job === null;
       // Marks go first: a finished job's assignment is newer than those of the units that need it.

@@ -124,6 +124,22 @@ describe('new content for a running container', () => {
     expect(jobs()).toEqual(['start web.service', 'restart web.service']);
   });
 
+  test('does not keep the old container down after an outage of etcd', async () => {
+    const fenced = (tag: string): string => `${web(tag)}[X-Fleet]\nOnPartition=stop\n`;
+    await cluster.write('web.service', fenced('1'));
+    await cluster.write('web.service', fenced('9'));
+    await cluster.clock.advance(20 * 60_000);
+    const before = podman.pulls;
+    while (podman.pulls === before) await cluster.clock.advance(1000);
+
+    cluster.store.outage(true);
+    await cluster.clock.advance(20_000);
+    expect(await cluster.where('web.service')).toEqual([]);
+    cluster.store.outage(false);
+    await cluster.clock.advance(60_000);
+    expect(await cluster.where('web.service')).toHaveLength(1);
+  });
+
   test('does not stop it when podman is missing for a time', async () => {
     await cluster.machine(1).kill(1_000);
     cluster.machine(1).containers = undefined;
