@@ -1,7 +1,13 @@
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, lstatSync, readFileSync } from 'node:fs';
 import { dirname, join, posix } from 'node:path';
-import { compareByCodeUnit, hasUnitType, musterYamlFileName } from '@muster/project-files';
+import {
+  compareByCodeUnit,
+  hasUnitType,
+  listIgnoredByGit,
+  musterYamlFileName,
+} from '@muster/project-files';
+import type { ScannedEntry, ScannedFiles } from '../environments/environment-problems.ts';
 import { isEnvFile } from '../files/content-checks.ts';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import { isFinderMetadata } from '../files/ignore-rules.ts';
@@ -28,16 +34,22 @@ export function findDockerfile(folder: string, source: string): string {
   );
 }
 
+export interface BuildContext {
+  readonly hash: string;
+  readonly files: ScannedFiles;
+  /** The files such as `.env` that the Dockerfile can copy, unless `.dockerignore` has `!NAME`. */
+  readonly envFiles: readonly string[];
+}
+
 /**
  * Hashes a Dockerfile and the files that it can copy. The result is the same on each computer, so
- * times, owners and the bits of the umask do not count.
+ * times and owners do not count. Of a file's mode, only the bits count that decide whether another
+ * user in the container can read or run it.
  *
  * Neither do `.git` and the project's unit files, although `COPY . .` may take them. They change
  * with each `git fetch` and each new number of instances, which must not replace the image.
  */
-export async function hashBuildContext(
-  dockerfile: string,
-): Promise<{ hash: string; envFiles: string[] }> {
+export async function hashBuildContext(dockerfile: string): Promise<BuildContext> {
   const context = dirname(dockerfile);
   const ignoreTexts = readIgnoreFiles(dockerfile);
   const ignores = ignoreTexts.map(parseDockerignore);
@@ -51,6 +63,7 @@ export async function hashBuildContext(
   const listing = listDiskSource(context);
   const entries = [...listing.list(isLeftOut)]
     .filter(({ path }) => ignores.length === 0 || !ignores.every((each) => each(path, false)))
+    .filter(({ path }) => !existsSync(join(context, path, musterYamlFileName)))
     .sort((a, b) => compareByCodeUnit(a.path, b.path));
 
   const sum = createHash('sha256');
@@ -58,12 +71,27 @@ export async function hashBuildContext(
   const read = await listing.open(entries);
   for (const entry of entries) {
     const { path, type, size, isExecutable, target } = entry;
-    sum.update(JSON.stringify([path, type, size, isExecutable, target]));
+    const isPublic = path === '' || (lstatSync(join(context, path)).mode & 0o004) !== 0;
+    sum.update(JSON.stringify([path, type, size, isExecutable, isPublic, target]));
     if (type === 'file') for (const piece of read(entry)) sum.update(piece);
   }
 
-  const envFiles = entries.filter(({ type, path }) => type === 'file' && isEnvFile(path));
-  return { hash: sum.digest('hex'), envFiles: envFiles.map(({ path }) => path) };
+  const files = entries.flatMap((entry): ScannedEntry | [] =>
+    entry.type === 'file' ? { ...entry, type: 'file', read: () => read(entry) } : [],
+  );
+  const allowed = ignoreTexts.flatMap((text) => text.split(/\r?\n/));
+  const envFiles = files
+    .map(({ path }) => path)
+    .filter((path) => isEnvFile(path) && !allowed.includes(`!${path}`));
+  return { hash: sum.digest('hex'), files: { path: context, entries: files }, envFiles };
+}
+
+/** Returns those of the context's files that git ignores, which are likely to have real secrets. */
+export async function keptOutOfGit(context: string, paths: readonly string[]): Promise<string[]> {
+  const ignored = paths.length === 0 ? [] : ((await listIgnoredByGit(context)) ?? []);
+  return paths.filter((path) =>
+    ignored.some((each) => each === path || (each.endsWith('/') && path.startsWith(each))),
+  );
 }
 
 function readIgnoreFiles(dockerfile: string): string[] {

@@ -1,6 +1,6 @@
 // needs: git
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createApiClient } from '@muster/client';
 import { writeFiles } from '@muster/project-files/testing';
 import { m1, useCliCluster } from '../testing/cli-cluster.ts';
@@ -111,6 +111,40 @@ test('a failed build stores nothing, and a .env in the context gets a warning', 
     err: expect.stringMatching(/secrets of \.env.*podman build failed/s),
   });
   expect((await createApiClient({ endpoint: cli().socket }).projects()).projects).toEqual([]);
+});
+
+test('a .env that git ignores is refused until .dockerignore decides on it', async () => {
+  put({ '.env.production': 'KEY=sword', '.gitignore': '.env*\n' });
+  execFileSync('git', ['init', '-q'], { cwd: `${cli().dir}/app` });
+  expect(await apply()).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('add .env.production to .dockerignore'),
+  });
+  expect(builds()).toEqual([]);
+
+  for (const line of ['.env.production', '!.env.production']) {
+    put({ '.dockerignore': `${line}\n` });
+    expect(await plan()).toMatchObject({ status: 4 });
+  }
+});
+
+test('a file that becomes readable changes the image, and a new layer does not', async () => {
+  chmodSync(`${cli().dir}/app/main.rb`, 0o600);
+  await apply();
+  put({ 'staging/muster.yaml': 'environment: staging\n' });
+  expect(await plan()).toMatchObject({ status: 0 });
+
+  chmodSync(`${cli().dir}/app/main.rb`, 0o644);
+  expect(await plan()).toMatchObject({ status: 4 });
+});
+
+test("an environment is refused if the image's files name a service of production", async () => {
+  put({ 'main.rb': 'connect("app-worker.muster")' });
+  expect(await apply('--env', 'staging')).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('app/main.rb:1: app-worker.muster belongs to production'),
+  });
+  expect(builds()).toEqual([]);
 });
 
 test('an interrupted apply leaves no exported image', async () => {

@@ -20,13 +20,14 @@ import type {
 } from '@muster/project-files';
 import { CommandFailedError } from '../args/errors.ts';
 import type { CommandContext } from '../connection/context.ts';
+import { findImageContextProblems } from '../environments/environment-problems.ts';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import { FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { readBundle } from '../files/read-bundle.ts';
 import { FileSourceReader } from '../files/source-reader.ts';
 import { TransferProgress } from '../files/transfer-progress.ts';
-import { findDockerfile, hashBuildContext } from './build-context.ts';
+import { findDockerfile, hashBuildContext, keptOutOfGit } from './build-context.ts';
 import { buildImages, clusterPlatform } from './build-images.ts';
 
 interface DockerfileOptions {
@@ -57,7 +58,7 @@ export async function resolveDockerfileImages(
   selected: SelectedDeployment,
   options: DockerfileOptions,
 ): Promise<SelectedDeployment & { builtImages: Map<string, Image>; imageContexts: string[] }> {
-  const { project, units } = selected;
+  const { units } = selected;
   const problems = findDockerfileProblems(units, options.isCommit);
   if (problems.length > 0) throw new DirectoryError(problems);
 
@@ -82,7 +83,7 @@ export async function resolveDockerfileImages(
 
   const builtImages = new Map<string, Image>();
   for (const [path, image] of wanted)
-    builtImages.set(path, await provideImage(context, project ?? 'app', image, options));
+    builtImages.set(path, await provideImage(context, selected, image, options));
   const imageContexts = [...wanted.values()].map(({ dockerfile }) => dirname(dockerfile));
   return { ...selected, units: replaced, builtImages, imageContexts };
 }
@@ -143,14 +144,24 @@ function relativePath(folder: string, path: string): string {
 
 async function provideImage(
   context: CommandContext,
-  project: string,
+  { project, environment, units }: SelectedDeployment,
   image: WantedImage,
   options: DockerfileOptions,
 ): Promise<Image> {
   const { terminal } = context;
   const name = relative('.', image.dockerfile);
   const label = `the image of ${name}`;
-  const { key, envFiles } = await buildKeyOf(image);
+  const { key, files, envFiles } = await buildKeyOf(image);
+
+  const [secret] = await keptOutOfGit(files.path, envFiles);
+  if (secret !== undefined) {
+    const remedy = `add ${secret} to .dockerignore, or !${secret} if the image is to have it`;
+    throw new CommandFailedError(
+      escapeControls(`${label} could get the secrets of ${secret}, which git ignores: ${remedy}`),
+    );
+  }
+  const problems = environment && (await findImageContextProblems(environment, units, files));
+  if (problems?.length) throw new DirectoryError(problems);
 
   const stored = options.rebuild ? null : await findEarlierBuild(context, image, key, label);
   if (stored !== null) return { ...stored, downloads: [key] };
@@ -169,7 +180,7 @@ async function provideImage(
   // The name becomes the image's tag on this computer.
   const service = name.slice(-100).match(/\w+/g)?.join('-') ?? 'image';
   const build = { service, source: name, flags };
-  const { folders } = await buildImages(context, project, [
+  const { folders } = await buildImages(context, project ?? 'app', [
     { ...build, platform: image.platform, context: dirname(image.dockerfile) },
   ]);
 
@@ -188,8 +199,8 @@ async function provideImage(
 
 async function buildKeyOf({ dockerfile, platform }: WantedImage) {
   try {
-    const { hash: ofFiles, envFiles } = await hashBuildContext(dockerfile);
-    return { key: hash('sha256', JSON.stringify(['Dockerfile', platform, ofFiles])), envFiles };
+    const { hash: ofFiles, ...found } = await hashBuildContext(dockerfile);
+    return { key: hash('sha256', JSON.stringify(['Dockerfile', platform, ofFiles])), ...found };
   } catch (cause) {
     const text = `cannot read the context of ${dockerfile}: ${messageOf(cause)}`;
     throw new CommandFailedError(escapeControls(text), { cause });

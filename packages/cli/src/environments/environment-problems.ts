@@ -32,6 +32,22 @@ import {
 type Ports = Parameters<typeof findProductionMentions>[2];
 type Finding = readonly [place: FileLocation, message: string];
 
+interface ScannedFile {
+  readonly type: 'file';
+  readonly path: string;
+  readonly size: number;
+  readonly read: () => Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+}
+
+export type ScannedEntry =
+  ScannedFile | { readonly type: 'link'; readonly path: string; readonly target: string };
+
+/** The files below a path, which are searched for the names of production. */
+export interface ScannedFiles {
+  readonly path: string;
+  readonly entries: readonly ScannedEntry[];
+}
+
 /**
  * Returns the lines of renamed units, and of the files that they ship, that would touch production.
  * @param binder - reads the files that the units ship
@@ -59,9 +75,26 @@ export async function findEnvironmentProblems(
   }
   for (const bundle of [...binder.bundles.values(), ...(built === null ? [] : [built.bundle])]) {
     const own = new Set(portsByBundle.get(bundle.manifest.digest));
-    findings.push(...(await bundleFindings(bundle, environment, { all, own })));
+    if (bundle.path === undefined) continue;
+    const files = { path: bundle.path, entries: scannedEntriesOf(bundle) };
+    findings.push(...(await fileFindings(files, environment, { all, own })));
   }
-  // A line is reported once, although several checks and all instances of a template find it.
+  return asProblems(findings);
+}
+
+/** Checks the files from which an image is built, because its layers cannot be read. */
+export async function findImageContextProblems(
+  environment: Environment,
+  units: readonly DirectoryUnit[],
+  context: ScannedFiles,
+): Promise<DirectoryProblem[]> {
+  // Inside a container, the ports of localhost are its own.
+  const ports = { all: new Set(units.flatMap(fixedPortsOf)), own: environment.production.ports };
+  return asProblems(await fileFindings(context, environment, ports));
+}
+
+/** A line is reported once, although several checks and all instances of a template find it. */
+function asProblems(findings: readonly Finding[]): DirectoryProblem[] {
   const byLine = groupBy(findings, ([{ path, line }]) => `${path}:${line}`);
   return [...byLine.values()].map(([[{ path, line }, message]]) => ({
     kind: 'invalid',
@@ -176,17 +209,23 @@ const maxScannedBytes = 32 * 1024 ** 2;
 const maxFindingsPerBundle = 20;
 
 /** Scans the text files and links of a local source. Downloads and libraries are left out. */
-async function bundleFindings(
-  bundle: LocalBundle,
+function scannedEntriesOf(bundle: LocalBundle): ScannedEntry[] {
+  return bundle.manifest.entries.flatMap((entry): ScannedEntry | [] => {
+    if (entry.type === 'folder') return [];
+    return entry.type === 'link' ? entry : { ...entry, read: () => bundle.read(entry) };
+  });
+}
+
+async function fileFindings(
+  { path, entries }: ScannedFiles,
   environment: Environment,
   ports: Ports,
 ): Promise<Finding[]> {
-  if (bundle.path === undefined) return [];
-  const top = isAbsolute(bundle.path) ? relative('.', bundle.path) || '.' : bundle.path;
+  const top = isAbsolute(path) ? relative('.', path) || '.' : path;
   const findings: Finding[] = [];
-  for (const entry of bundle.manifest.entries) {
-    if (entry.type === 'folder' || isInLibrary(entry.path) || entry.path.endsWith('.md')) continue;
-    const text = entry.type === 'link' ? entry.target : await readCode(bundle, entry);
+  for (const entry of entries) {
+    if (isInLibrary(entry.path) || entry.path.endsWith('.md')) continue;
+    const text = entry.type === 'link' ? entry.target : await readCode(entry);
     for (const mention of findProductionMentions(text, environment, ports)) {
       const line = entry.type === 'link' ? null : text.slice(0, mention.index).split('\n').length;
       const remedy = `${remedyInFile(entry.path, mention.remedy)}, or ship another file in a layer`;
@@ -212,13 +251,10 @@ function remedyInFile(path: string, remedy: string): string {
 }
 
 /** Returns a file's text with its comment lines emptied, or '' for a binary or very large file. */
-async function readCode(
-  bundle: LocalBundle,
-  file: Parameters<LocalBundle['read']>[0],
-): Promise<string> {
+async function readCode(file: ScannedFile): Promise<string> {
   if (file.size > maxScannedBytes) return '';
   let text = '';
-  for await (const piece of bundle.read(file)) {
+  for await (const piece of file.read()) {
     if (piece.includes(0)) return '';
     text += Buffer.from(piece).toString('latin1');
   }
