@@ -3,11 +3,12 @@ import type { BuildMachine } from './choose-machine.ts';
 
 const mebibyte = 1024 ** 2;
 const needs = { project: 'shop', architecture: 'x86-64', memoryBytes: null };
+const nothing = { cpus: 0, memoryBytes: 0, diskBytes: 0, tasks: 0 };
 
 function machine(id: string, mebibytes: number, more: Partial<BuildMachine> = {}): BuildMachine {
-  const capacity = { memoryBytes: mebibytes * mebibyte };
+  const capacity = { cpus: 2, memoryBytes: mebibytes * mebibyte };
   const usable = { architecture: 'x86-64', cordon: null, awaySince: null };
-  return { id, hostname: id, capacity, promised: {}, ...usable, ...more };
+  return { id, hostname: id, capacity, promised: nothing, ...usable, ...more };
 }
 
 function choose(
@@ -38,7 +39,7 @@ test('machines that are away or have another architecture are left out', () => {
 });
 
 test('reserved memory and memory that turns out to be in use do not count', () => {
-  const reserved = machine('a', 4096, { promised: { memoryBytes: 3596 * mebibyte } });
+  const reserved = machine('a', 4096, { promised: { ...nothing, memoryBytes: 3596 * mebibyte } });
   expect(choose([reserved])).toEqual(['a', 500]);
   const machines = [reserved, machine('b', 4096)];
   expect(choose(machines)).toEqual(['b', 2048]);

@@ -222,7 +222,7 @@ test.each([
     devDependencies: { 'sequelize-cli': '6', dotenv: '17' },
   };
   writeFiles(cli().dir, { 'package.json': JSON.stringify(manifest) });
-  await cli().run('musterctl', ['new', 'node', '--project=shop', '--migrate=npm run migrate']);
+  await cli().run('musterctl', ['new', 'node', '--project=shop', '--migrate=npm run migrate'], {});
   expect(read('units/muster.yaml').includes('--omit-dev')).toBe(isOmitted);
 });
 
