@@ -14,7 +14,7 @@ import { timeStamp } from './state.ts';
 const maxAttempts = 5;
 
 /** The steps of start-check.sh, which both scripts have. */
-type SharedStep = 'fingerprint' | 'log';
+type SharedStep = 'fingerprint' | 'list-crashed' | 'log';
 
 class StoppedByUserError extends CommandFailedError {}
 
@@ -164,7 +164,7 @@ export abstract class DataProcedure<Step extends string> {
     // The start may take long, or need a unit whose data another operation brings to this machine.
     this.unlock();
     const failed = this.state.skipsStartCheck ? undefined : await host.awaitStart?.(services);
-    if (failed === null) await this.#assertResponds(machine);
+    if (failed === null) await this.#confirmStart(machine, services);
     if (!failed || failed.isStopped) {
       const timers = this.state.launched.filter((unit) => !services.includes(unit));
       await this.writeState(timers, 'launched');
@@ -280,14 +280,20 @@ export abstract class DataProcedure<Step extends string> {
 
   /** Takes no lock, because it changes nothing. */
   /**
-   * The states of a machine that has lost power stay `active` until its lease ends, which can be
-   * later than `MinReadySec=`. So they prove a start only if the machine still answers afterwards.
-   * Any answer will do, also a failure of the step.
+   * Asks the machine itself whether the units are still up. If it has lost power or its connection
+   * to etcd, their states stay `active` until its lease ends, which can be after `MinReadySec=`.
+   * @throws {ContactLostError} so that the start is judged again once the states are current
    */
-  async #assertResponds(machine: string): Promise<void> {
-    await this.#readLog(this.state.unit, machine, this.host.clock.now()).catch((error: unknown) => {
-      if (error instanceof ContactLostError || !(error instanceof CommandFailedError)) throw error;
-    });
+  async #confirmStart(machine: string, services: readonly string[]): Promise<void> {
+    if (services.length === 0) return;
+
+    const { host, state } = this;
+    const steps = host.steps(await host.helperOn(machine), state.kind, state.id);
+    const [crashed] = linesOf(await steps.run('list-crashed', services));
+    if (crashed !== undefined)
+      throw new ContactLostError(
+        `${host.hostnameOf(machine)} does not report that ${crashed} has crashed`,
+      );
   }
 
   async #readLog(unit: string, machine: string, since: number): Promise<string[]> {

@@ -32,6 +32,7 @@ export const dataMoveSteps = [
   'discard',
   'clean',
   'fingerprint',
+  'list-crashed',
   'log',
 ] as const;
 

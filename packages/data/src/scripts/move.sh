@@ -289,6 +289,7 @@ case $STEP in
   discard) step_discard "$@" ;;
   clean) step_clean "$@" ;;
   fingerprint) print_fingerprints "$@" ;;
+  list-crashed) print_crashed_units "$@" ;;
   log) print_last_log_lines "$@" ;;
   *) fail "unknown step: $STEP" ;;
 esac

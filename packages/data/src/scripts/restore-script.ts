@@ -33,6 +33,7 @@ export const dataRestoreSteps = [
   'list-markers',
   'copy-markers',
   'fingerprint',
+  'list-crashed',
   'log',
 ] as const;
 

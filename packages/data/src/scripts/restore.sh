@@ -329,6 +329,7 @@ case $STEP in
   list-markers) list_markers "$@" ;;
   copy-markers) copy_markers "$@" ;;
   fingerprint) print_fingerprints "$@" ;;
+  list-crashed) print_crashed_units "$@" ;;
   log) print_last_log_lines "$@" ;;
   *) fail "unknown step: $STEP" ;;
 esac

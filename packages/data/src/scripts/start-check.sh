@@ -19,6 +19,15 @@ list_files() {
   find "$path" -mindepth 1 \( -type d -printf '%P\0' -o -printf '%P %s %T@\0' \)
 }
 
+# Prints those of the units that have failed, or that wait for a restart after a crash.
+print_crashed_units() {
+  local unit state
+  for unit in "$@"; do
+    state=$(systemctl show --property=SubState --value -- "$unit")
+    if [[ $state == failed* || $state == auto-restart* ]]; then echo "$unit"; fi
+  done
+}
+
 # Prints what a unit's programs have last logged. A crash loop repeats its lines, so each counts once.
 print_last_log_lines() {
   local unit=$1 seconds=$2 container

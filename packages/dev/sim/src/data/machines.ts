@@ -99,8 +99,9 @@ class SimulatedSteps implements DataSteps {
     const { method } = this.#world;
     const { systemd } = to.machine;
     const release = () => systemd.script(dataUnit, { isConditionMet: true });
+    const shared = { release, 'list-crashed': () => (to.isUnitRunning ? '' : dataUnit) };
     if (script === 'command') return { '/bin/load': () => this.#loadDump() };
-    if (script === 'move') return { ...to.disk.moveSteps(id), release };
+    if (script === 'move') return { ...to.disk.moveSteps(id), ...shared };
     const tags = ['series=1', `method=${method}`, 'kib=1'];
     const snapshot = {
       id: snapshotId,
@@ -117,7 +118,7 @@ class SimulatedSteps implements DataSteps {
         if (to.isUnitRunning) systemd.stopByHost(dataUnit);
         while (to.isUnitRunning) await this.#takeTime();
       },
-      release,
+      ...shared,
     };
   }
 

@@ -165,7 +165,8 @@ export class DataSimulation {
       // The way back is short and comes late, so random times would rarely hit it.
       const aimsAtWayBack = flaw !== null && random.chance(0.5);
       while (aimsAtWayBack && (await this.#isBeforeWayBack())) await this.#pass(stepMs);
-      await this.#pass(random.between(0, aimsAtWayBack ? 2_000 : 7_000));
+      if (aimsAtWayBack && flaw === 'start fails' && random.chance(0.5)) await this.#awaitPutBack();
+      else await this.#pass(random.between(0, aimsAtWayBack ? 2_000 : 7_000));
 
       const operation = await this.#operation();
       if (operation === undefined || operation.result !== undefined) break;
@@ -184,6 +185,14 @@ export class DataSimulation {
       operation.error === undefined &&
       !operation.isUndo
     );
+  }
+
+  /** A move puts the old data back within a fraction of a second. */
+  async #awaitPutBack(): Promise<void> {
+    for (let ms = 0; ms < 5_000; ms += stepMs) {
+      if ((await this.#operation())?.wayBack !== undefined) return;
+      await this.#pass(stepMs);
+    }
   }
 
   async #requestUndo(): Promise<void> {
