@@ -1,9 +1,5 @@
 import type { ClusterAuthServices } from '@muster/control/common/cluster-access';
-import type {
-  ControlContext,
-  ServerHealthSource,
-  WriteContext,
-} from '@muster/control/common/context';
+import type { ControlContext, WriteContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { retryWithSnapshot } from '@muster/control/common/retry';
 import { setCredential } from '@muster/control/credentials/write-credential';
@@ -49,7 +45,7 @@ export const restoreOperations = defineOperations({
       summary: 'Returns what accepting a restore will do, or which units are kept after it.',
       handle: async (exchange, context) => {
         const isOpen = (await context.units.cluster()).snapshot().restore?.hold === 'held';
-        const refusal = isOpen ? await restoreAcceptanceBlocker(context.servers) : null;
+        const refusal = isOpen ? await restoreAcceptanceBlocker(context) : null;
         const withOldKeys = await machinesWithOldKeys(context.access);
         return sendSnapshotBody(exchange, context, {
           ...renderRestore(await snapshotForRequest(exchange, context), refusal),
@@ -67,7 +63,7 @@ export const restoreOperations = defineOperations({
       handle: async (exchange, context) => {
         const request = await readValidJson(exchange, schemas.acceptRestoreRequest);
         addAuditFields(exchange.req, { restore: request.restore, missing: request.missing.length });
-        const refusal = await restoreAcceptanceBlocker(context.servers);
+        const refusal = await restoreAcceptanceBlocker(context);
         return acceptRestore(writeContextOf(exchange, context), request, refusal);
       },
     },
@@ -226,12 +222,18 @@ function renderStickyData(
 }
 
 /** Returns a refusal if a second copy of the cluster is running, and otherwise null. */
-async function restoreAcceptanceBlocker(
-  servers: ServerHealthSource | undefined,
-): Promise<string | null> {
+async function restoreAcceptanceBlocker({
+  servers,
+  units,
+}: ControlContext): Promise<string | null> {
   const survey = await servers?.recent(surveyLimitMs);
   const reports = (survey?.servers ?? []).flatMap(({ health }) => health ?? []);
-  const addresses = unrestoredMachineAddresses(reports, 'two-clusters');
+
+  // The reports can be half a minute old. A machine that has registered here since is in no other copy.
+  const machines = [...(await units.cluster()).snapshot().machines.values()];
+  const addresses = unrestoredMachineAddresses(reports, 'two-clusters').filter(
+    (each) => !machines.some(({ address, awaySince }) => address === each && awaySince === null),
+  );
   if (addresses.length === 0) return null;
   const remedy = twoClustersRemedy(reports[0]?.address ?? 'ADDRESS');
   return `another copy of this cluster works on ${shortList(addresses)}, so units would run twice. ${remedy}`;

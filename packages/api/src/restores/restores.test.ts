@@ -107,11 +107,17 @@ describe('during the hold', () => {
 
   test('it is refused while another copy of the cluster works', async () => {
     const server = { machine: here, hostname: 'box', address: '10.0.0.1', version: '0.1.0' };
-    const strays = [{ address: '10.0.0.7', reason: 'two-clusters' }] as const;
+    // The worker was in the other copy when it was last asked, but has registered here since.
+    api.cluster.addMachine(worker, '10.0.0.2', { recordVersion, hostname: 'w1' });
+    const strays = [
+      { address: '10.0.0.2', reason: 'two-clusters' },
+      { address: '10.0.0.7', reason: 'two-clusters' },
+    ] as const;
     const health = { ...server, member: null, freeBytes: null, certificateExpiresAt: null, strays };
     const look = async () => ({ servers: [{ ...server, name: 'box', member: null, health }] });
     const endpoint = await api.serveTcp({ servers: { isManaged: true, look, recent: look } });
     const other = createApiClient({ endpoint });
+    await read();
     const { refusal } = await other.restore();
     expect(refusal).toMatch(/works on 10.0.0.7.*musterctl join 10.0.0.1/);
     await expect(other.acceptRestore(seen)).rejects.toMatchObject({
