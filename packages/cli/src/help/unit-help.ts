@@ -89,7 +89,7 @@ export const projectHelp = {
     examples: [
       ['new node --host shop.example.com', 'writes the units for a Node.js program'],
       ['new node --with postgres --migrate bin/migrate', 'adds a database and its migration'],
-      ["new node --worker 'node jobs.js' --check /up", 'adds a worker, and checks /up'],
+      ['new node --worker bin/jobs --check /up', 'adds a worker, and checks /up'],
       ['new node --update', 'moves the pinned Node.js to its newest release'],
       ['new postgres', 'writes a PostgreSQL that is replicated on three machines'],
       ['new static --project docs', 'writes the project docs, which serves the folder dist'],

@@ -19,6 +19,7 @@ export const templateVariables: readonly string[] = [
   'MUSTER_ENV',
   'MUSTER_PREFIX',
   'NODE_ENV',
+  'NPM_CONFIG_UPDATE_NOTIFIER',
   'PATH',
   'PORT',
   'PYTHONPATH',
