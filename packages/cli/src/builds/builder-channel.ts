@@ -12,7 +12,7 @@ class BuilderEndedError extends Error {
 }
 
 const maxLineLength = 16 * 1024;
-// oxlint-disable-next-line no-control-regex
+// oxlint-disable-next-line no-control-regex -- Terminal codes begin with the escape character.
 const terminalCodes = /\x1b\[[\d;?]*[A-Za-z]/g;
 
 /** Exchanges requests and replies with builder.sh, whose first lines describe them. */

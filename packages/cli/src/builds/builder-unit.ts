@@ -8,7 +8,7 @@ import {
 import type { UnitOption } from '@muster/core';
 import { defaultDenyAddresses, sandboxOptions } from '@muster/core/confinement';
 
-/** What a builder is made from. It is a loaded unit, in a copy of which one build runs. */
+/** The settings of a builder: a unit that is loaded only so that one build can run in its sandbox. */
 export interface BuilderSpec {
   readonly project: string;
   readonly machine: { readonly id: string; readonly hostname: string };

@@ -10,7 +10,7 @@ import { knownNpmFor, nodePackages, npmRegistry, tarballUrl, versionNumbers } fr
 import type { NodePin, PinnedPackage } from './node-pin.ts';
 import { isInVersionRange } from './version-range.ts';
 
-/** What the registry says about the versions of a package. */
+/** The npm registry's list of the versions of a package. */
 type Releases = Readonly<Record<string, { readonly dist?: { readonly integrity?: string } }>>;
 
 /**

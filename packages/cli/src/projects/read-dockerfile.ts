@@ -3,7 +3,7 @@ import { quoteWord } from '@muster/project-files';
 /** Programs that read `$PORT` get this one, if their Dockerfile names none. */
 const defaultPort = 8080;
 
-/** What the template for containers needs to know of a Dockerfile. */
+/** The facts about a Dockerfile that the template for containers needs. */
 interface DockerfileFacts {
   readonly port: number;
   /** Whether the port is only a guess, which the program gets as `$PORT`. */
@@ -11,7 +11,7 @@ interface DockerfileFacts {
   readonly warnings: readonly string[];
 }
 
-/** What a stage has set, or has inherited from an earlier stage. */
+/** The settings of a build stage, including those that it inherits from an earlier one. */
 interface Stage {
   readonly variables: Map<string, string>;
   readonly ports: number[];
