@@ -39,6 +39,15 @@ const maxChangesAtOnce = 25;
  */
 const maxOpen = { units: 500, all: 1000 };
 
+/**
+ * Whether the receiver has yet to learn of a problem. An open alert is not repeated when its symptom
+ * changes. The exception is a machine for which units begin to wait, as after it was back for a
+ * moment: its first alert has said nothing of an outage, and advises nothing for their data.
+ */
+function isNews(subject: AlertSubject, open: OngoingAlert | undefined): boolean {
+  return open === undefined || (subject.blocksUnits && subject.title !== open.title);
+}
+
 /** Advances each problem's timers by `ms`, assuming no change since the previous observation. */
 export function advanceProblemTimes(
   times: ProblemDurations,
@@ -46,20 +55,21 @@ export function advanceProblemTimes(
   open: readonly OngoingAlert[],
   ms: number,
 ): ProblemDurations {
-  const openKeys = new Set(open.map(({ key }) => key));
-  const keys = new Set([...times.keys(), ...openKeys, ...observation.subjects.keys()]);
+  const openByKey = new Map(open.map((problem) => [problem.key, problem]));
+  const keys = new Set([...times.keys(), ...openByKey.keys(), ...observation.subjects.keys()]);
   return new Map(
     [...keys].flatMap((key) => {
       const last = times.get(key);
       const subject = observation.subjects.get(key);
-      const isOpen = openKeys.has(key);
+      const isOpen = openByKey.has(key);
+      const isReported = isOpen && (subject === undefined || !isNews(subject, openByKey.get(key)));
       const holds = isOpen
         ? subject !== undefined || observation.isPartial
         : subject?.isExcused === false;
       const heldMs = (last?.heldMs ?? 0) + (last?.goneMs === null ? ms : 0);
       const goneMs = last?.goneMs == null ? 0 : last.goneMs + ms;
       if (!holds && !isOpen && goneMs >= endAfterMs) return [];
-      return [[key, { heldMs: isOpen ? 0 : heldMs, goneMs: holds ? null : goneMs }] as const];
+      return [[key, { heldMs: isReported ? 0 : heldMs, goneMs: holds ? null : goneMs }] as const];
     }),
   );
 }
@@ -94,10 +104,12 @@ export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
     if (state === 'began') open.set(problem.key, problem);
     else open.delete(problem.key);
   };
-  for (const { key, code, title, isExcused, ...details } of observation.subjects.values()) {
-    const isDue = !open.has(key) && !isExcused && (times.get(key)?.heldMs ?? 0) >= afterMs;
-    const hasRoom = open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
-    if (isDue && hasRoom) add('began', { key, code, title }, details);
+  for (const subject of observation.subjects.values()) {
+    const { key, code, title, isExcused, why, recovery } = subject;
+    const isDue = !isExcused && (times.get(key)?.heldMs ?? 0) >= afterMs;
+    const hasRoom = open.has(key) || open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
+    if (isDue && hasRoom && isNews(subject, open.get(key)))
+      add('began', { key, code, title }, { why, ...(recovery && { recovery }) });
   }
   for (const problem of record.open)
     if ((times.get(problem.key)?.goneMs ?? 0) >= endAfterMs) add('ended', problem, { why: '' });

@@ -18,6 +18,8 @@ const settings = {
   origin: { by: 'test' },
 };
 
+type Problems = Parameters<typeof groupProblemsBySubject>[0];
+
 /** Runs one leader after the other on a store in memory. The test says which units have failed. */
 class Leaders {
   readonly clock = new VirtualClock({ turns: 1 });
@@ -32,7 +34,7 @@ class Leaders {
   /** A step is the moment before or after a write or a call. */
   steps = 0;
   killAt = 0;
-  #problems: Parameters<typeof groupProblemsBySubject>[0] = [];
+  #problems: Problems = [];
   #stop = new AbortController();
   readonly #registries: Registry[] = [];
 
@@ -56,7 +58,7 @@ class Leaders {
   }
 
   fail(names: readonly string[], seconds: number, code = 'unit-failed'): Promise<void> {
-    this.#problems = names.map((title) => ({
+    const problems = names.map((title) => ({
       code,
       key: `${code} ${title}`,
       title,
@@ -64,6 +66,16 @@ class Leaders {
       units: [`${title}.service`],
       machines: ['m'],
     }));
+    return this.#observeFor(problems, seconds);
+  }
+
+  loseMachine(title: string, units: readonly string[], seconds: number): Promise<void> {
+    const problem = { code: 'machine-absent', key: 'machine-absent m', why: '', machines: ['m'] };
+    return this.#observeFor([{ ...problem, title, units }], seconds);
+  }
+
+  #observeFor(problems: Problems, seconds: number): Promise<void> {
+    this.#problems = problems;
     this.store.put('/muster/last-cordon', `${this.clock.now()}`);
     return this.pass(seconds);
   }
@@ -160,6 +172,23 @@ test('a unit that fails every 30 s gives one beginning, whatever its symptom is'
     await c.fail([], 20);
   }
   expect(c.changes).toEqual(['began a']);
+});
+
+test('a machine that is reported is reported again when a service goes down with it', async () => {
+  const c = await new Leaders().open();
+  await c.loseMachine('m is down', [], 90);
+  await c.fail([], 100);
+  await c.loseMachine('db is down because of m', ['db.service'], 45);
+  expect(c.changes).toEqual(['began m is down']);
+
+  await c.pass(300);
+  await c.loseMachine('the server m is down', [], 300);
+  await c.fail([], 200);
+  expect(c.changes).toEqual([
+    'began m is down',
+    'began db is down because of m',
+    'ended db is down because of m',
+  ]);
 });
 
 test('1,000 instances that fail in different ways give one change', async () => {

@@ -10,6 +10,8 @@ export interface AlertSubject extends OngoingAlert {
   readonly recovery?: readonly string[];
   /** True if the problem is expected, as while its machines reboot. The alert neither begins nor ends. */
   readonly isExcused: boolean;
+  /** True if units wait for a lost machine. */
+  readonly blocksUnits: boolean;
 }
 
 /**
@@ -36,7 +38,7 @@ export function groupProblemsBySubject(
   // A consequence still gets its own alert, as the alert about its cause may be weeks old.
   const isConsequence = ({ partOf }: ClusterProblem): number => Number(partOf !== undefined);
   for (const problem of problems.toSorted((a, b) => isConsequence(a) - isConsequence(b))) {
-    const { code, machines = [] } = problem;
+    const { code, machines = [], units = [] } = problem;
     const key = keyOf(problem);
     // Skip `notify-failing`: that alert could only be delivered once it is no longer true.
     if (code === 'notify-failing' || subjects.get(key)?.isExcused === false) continue;
@@ -55,6 +57,7 @@ export function groupProblemsBySubject(
       isExcused:
         (code === 'files-few-copies' && problem.partOf !== undefined) ||
         (machines.length > 0 && machines.every((machine) => isExcused(machine, code))),
+      blocksUnits: code === 'machine-absent' && units.length > 0,
     });
   }
   return subjects;
