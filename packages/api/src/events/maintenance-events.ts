@@ -48,7 +48,7 @@ function rebootContent({ machine, before, after }: Change): Content | null {
   );
   if (task === undefined) {
     if (last === undefined) return null;
-    const text = `the reboot of ${name} ${last.state === 'checking' ? 'is over' : 'was called off'}`;
+    const text = `the reboot of ${name} ${last.state === 'checking' ? 'is over' : 'was canceled'}`;
     return { type: 'reboot-ended', text };
   }
   const { problem, state, since: time, origin } = task;

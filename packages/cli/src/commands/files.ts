@@ -54,5 +54,6 @@ function columns(allReplicas: number, isFull: boolean): Columns<Row> {
     normal: ['tree', 'size', 'files', 'keepers', 'used-by'],
     wide: ['tree', 'size', 'files', 'keepers', 'machines', 'used-by'],
     nameOf: ({ digest }) => digest,
+    titles: { tree: 'BUNDLE', keepers: 'REPLICAS' },
   };
 }

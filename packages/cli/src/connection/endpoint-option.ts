@@ -99,7 +99,7 @@ function refuseDriver(driver: string): void {
   if (driver.toLowerCase() === 'api') return;
   if (driver.toLowerCase() !== 'etcd') throw new UsageError(`unrecognized driver "${driver}"`);
   throw new UsageError(
-    '--driver=etcd is not possible: muster keeps its data in another form; leave it away, and name the API with --endpoint',
+    '--driver=etcd is not possible: muster keeps its data in another form; leave it out, and name the API with --endpoint',
   );
 }
 

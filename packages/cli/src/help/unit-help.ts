@@ -292,7 +292,7 @@ export const readOnlyVerbsHelp = {
   },
   files: {
     details:
-      'A file bundle (TREE) is what one source of Files= contains. KEEPERS counts its replicas on the machines that should hold every bundle. A bundle that no unit uses is kept while a revision names it, so that a rollback can bring it back. --full shows whole digests, and all units.',
+      'A file bundle is what one source of Files= contains. Its replicas are on the machines that should hold every bundle. In --fields, these two columns are called tree and keepers. A bundle that no unit uses is kept while a revision names it, so that a rollback can bring it back. --full shows whole digests, and all units.',
     examples: [['files -o wide', 'also says how many machines have each bundle']],
   },
 } as const;

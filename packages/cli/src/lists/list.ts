@@ -26,6 +26,8 @@ export interface Columns<T> {
   readonly normal: readonly string[];
   readonly wide: readonly string[];
   readonly nameOf: (item: T) => string;
+  /** The titles that differ from the column's name. */
+  readonly titles?: Readonly<Record<string, string>>;
 }
 
 /** The option --fields, with its possible values for shell completion. */
@@ -100,7 +102,9 @@ export function tableLines<T>(
   const chosen = chooseColumns(columns, options, programName);
   const cells = chosen.flatMap((name) => columns.cells[name] ?? []);
   const rows = items.map((item) => cells.map((cell) => cell(item)));
-  const titles = chosen.map((name) => name.toUpperCase().replaceAll('-', ' '));
+  const titles = chosen.map(
+    (name) => columns.titles?.[name] ?? name.toUpperCase().replaceAll('-', ' '),
+  );
   const header = options.legend ? [titles] : [];
   const all = [...header, ...rows];
   const lines =

@@ -144,7 +144,7 @@ function writeText(path: string, text: string): void {
   try {
     writeFileSync(path, text);
   } catch (cause) {
-    const message = `cannot write ${path} (${describeFsError(cause).text}): mend that, and run this again`;
+    const message = `cannot write ${path} (${describeFsError(cause).text}): correct that, and run this again`;
     throw new CommandFailedError(message, { cause });
   }
 }

@@ -108,7 +108,7 @@ describe('options that only fleetctl has', () => {
   test.each<[string[], string]>([
     [
       ['--driver=etcd'],
-      '--driver=etcd is not possible: muster keeps its data in another form; leave it away, and name the API with --endpoint\n',
+      '--driver=etcd is not possible: muster keeps its data in another form; leave it out, and name the API with --endpoint\n',
     ],
     [['--driver=x'], 'unrecognized driver "x"\n'],
     [['--etcd-keyfile=x'], '--cert-file and --key-file belong together\n'],

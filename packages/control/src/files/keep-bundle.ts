@@ -109,7 +109,7 @@ async function addBundle(
 ): Promise<void> {
   const open = async (missing: FileSelection): Promise<BundleContentStream> => {
     if (missing.every((bits, i) => (bits & ~(files.selection[i] ?? 0)) === 0)) return files;
-    const message = 'the keeper lacks more files than were sent: send them again';
+    const message = 'the receiving machine lacks more files than were sent: send them again';
     throw new RequestError('tree-missing', message);
   };
   try {
@@ -156,7 +156,7 @@ function onlyCopy(snapshot: ClusterSnapshot, digest: Digest, { lacking }: Copies
 function tooFewCopies(snapshot: ClusterSnapshot, { lacking }: Copies): RequestError {
   if (lacking.length === 0) return noBundleReplicaError(snapshot);
   const reasons = lacking.map(whyLacking).join('; ');
-  const message = `the files have arrived, but not on two keepers: ${reasons}. Fix that and try again. To go on with one copy, stop musterd on the keepers that do not fetch, and start it again after the upload`;
+  const message = `the files have arrived, but have no second replica: ${reasons}. Fix that and try again. To go on with one replica, stop musterd on those machines, and start it again after the upload`;
   return new RequestError('files-few-copies', message);
 }
 

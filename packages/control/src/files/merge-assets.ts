@@ -87,6 +87,6 @@ async function buildBundle(
 }
 
 function throwMissing(digest: Digest): never {
-  const message = `the keeper lacks the tree ${digest.slice(0, 12)}, which Assets= needs: try again`;
+  const message = `the server lacks the file bundle ${digest.slice(0, 12)}, which Assets= needs: try again`;
   throw new RequestError('tree-missing', message);
 }

@@ -251,5 +251,5 @@ function warningsOf(
 export function projectLimitsOf(snapshot: ClusterSnapshot, project: string): StoredLimits | null {
   const limits = allProjectLimits(snapshot).get(project);
   if (limits !== null) return limits ?? null;
-  refuse(`the record limits/${project} does not parse: mend it with etcdctl`);
+  refuse(`the record limits/${project} does not parse: repair it with etcdctl`);
 }

@@ -111,7 +111,7 @@ async function writePin(
   if (hostname === undefined) throw notNow(name, `machine ${machine} is absent`);
   const corrupt = snapshot.corrupt.find(({ key }) => key.endsWith(`/home/${name}`));
   if (corrupt !== undefined)
-    throw notNow(name, `${corrupt.key} does not parse: mend it with etcdctl`);
+    throw notNow(name, `${corrupt.key} does not parse: repair it with etcdctl`);
   if (before !== undefined && before.machine !== machine)
     assertConsent(wish, [name], before.hostname ?? before.machine);
   // If the pin stays, keep its fields: a renamed unit still has to wait for the old one.

@@ -261,7 +261,7 @@ async function mergeAssetsAndApply(
   if (request.undo === undefined) return applyProject(writer, name, request, await merging);
   const merged = await withTimeout(merging, undoMergeMs, realTimer).catch(messageOf);
   if (merged instanceof Map) return applyProject(writer, name, request, merged);
-  const why = typeof merged === 'string' ? merged : 'the keepers have not stored them in time';
+  const why = typeof merged === 'string' ? merged : 'their replicas were not stored in time';
   const warnings = [`the assets of the undone version are not kept: ${why}`];
   return { ...(await applyProject(writer, name, request, null)), warnings };
 }

@@ -102,7 +102,7 @@ function readProject(snapshot: ClusterSnapshot, name: string): Project {
   const keys = [`/project/${name}`, `/revision/${name}/${project?.revision}`];
   const corrupt = snapshot.corrupt.find(({ key }) => keys.some((end) => key.endsWith(end)));
   if (corrupt !== undefined) {
-    const message = `the record ${corrupt.key} does not parse (${corrupt.problem}): mend it with etcdctl`;
+    const message = `the record ${corrupt.key} does not parse (${corrupt.problem}): repair it with etcdctl`;
     throw new RequestError('refused', message);
   }
   return project ?? { name, revision: 0, written: 0, unwritten: [], done: [], modRevision: 0 };

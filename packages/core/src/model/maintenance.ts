@@ -114,5 +114,5 @@ export function isDrained(record: Maintenance | null | undefined): boolean {
 
 /** Returns the advice that tells an operator how to end a reboot loop (`isLooping`). */
 export function rebootLoopRemedy(machine: string): string {
-  return `mend what asks for the reboots (updates.needed or /run/reboot-required), then run \`musterctl uncordon ${machine}\``;
+  return `correct what asks for the reboots (updates.needed or /run/reboot-required), then run \`musterctl uncordon ${machine}\``;
 }

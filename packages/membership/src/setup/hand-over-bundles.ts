@@ -30,15 +30,15 @@ export async function handOverBundles(
     for (const digest of snapshot.bundleCopies.get(facts.id)?.keys() ?? []) seen.add(digest);
     const count = bundlesWithoutOtherCopy(snapshot, facts.id, seen).length;
     if (count === 0) return;
-    const bundles = count === 1 ? '1 tree' : `${count} trees`;
+    const bundles = count === 1 ? '1 file bundle' : `${count} file bundles`;
     const waitedMs = clock.monotonic() - began;
     const isNoteDue = waitedMs >= notes * noteEveryMs;
-    const problem = `no other keeper has the files of ${bundles}`;
+    const problem = `no other machine has a replica of ${bundles}`;
     // Give the leader until the first progress note to replace a missing replica.
     if (isNoteDue && !hasTaker(snapshot, facts.id))
       throw new SetupError(`${problem}, and none is present that has room; see musterctl files`);
     if (waitedMs > limitMs) throw new SetupError(problem);
-    const text = `waiting until another keeper has the files of ${bundles}`;
+    const text = `waiting until another machine has a replica of ${bundles}`;
     step(text);
     if (!isNoteDue) continue;
     note(text);

@@ -24,7 +24,7 @@ const bundleFields = {
   files: uint(),
   isSafe: Type.Boolean({ description: 'Whether it has had enough replicas for a unit to use it.' }),
   needsUpload: Type.Boolean({
-    description: 'True if it is not safe, or no running keeper has it.',
+    description: 'True if it is not safe, or no running machine has a replica.',
   }),
   downloads: stringList(
     'For each URL from which it was downloaded, a hash of the checksum and the options.',
@@ -39,8 +39,8 @@ export const bundlesResponse = snapshotResponse('Trees', {
   }),
   trees: objectList('Sorted by digest.', {
     ...bundleFields,
-    keepers: Type.Array(machine, { description: 'The keepers that have it.' }),
-    machines: uint({ description: 'How many machines have it, keepers included.' }),
+    keepers: Type.Array(machine, { description: 'The machines that have a replica of it.' }),
+    machines: uint({ description: 'How many machines have it, including its replicas.' }),
     usedBy: objectList('Empty if only earlier revisions name it, or nothing does.', {
       unit: Type.String({ description: 'A template stands for its instances.' }),
       destination: Type.String({
@@ -52,7 +52,7 @@ export const bundlesResponse = snapshotResponse('Trees', {
 
 export const bundleResponse = snapshotResponse('Tree', {
   ...bundleFields,
-  holders: objectList('The reachable machines that have it, keepers first.', {
+  holders: objectList('The reachable machines that have it, those with replicas first.', {
     machine,
     apiUrl: nullableString('null: it has no TCP address.'),
     isKeeper: Type.Boolean(),

@@ -127,7 +127,7 @@ export class EtcdBundleCopyRegistry implements BundleCopyRegistry {
     const [record, stored] = await this.#read([keys.tree(digest), keys.keepers]);
     const parsed = stored === undefined ? null : parseBundleReplicas(stored);
     if (parsed?.type === 'malformed') {
-      throw new ConflictError(`the record of the keepers does not parse: ${parsed.problem}`);
+      throw new ConflictError(`the record "keepers" does not parse: ${parsed.problem}`);
     }
     const bundleReplicas = await this.#copies(parsed?.record.machines ?? [], digest);
     return {

@@ -30,7 +30,7 @@ export async function readEtcdUnverified(
   const stored = gets[0]?.keys[0];
   const cluster = stored && parseClusterIdRecord(stored);
   if (cluster?.type === 'malformed')
-    throw new StoreUntrustedError(`${keys.cluster} ${cluster.problem}: mend it with etcdctl`);
+    throw new StoreUntrustedError(`${keys.cluster} ${cluster.problem}: repair it with etcdctl`);
   const assignments = new Map<string, Assignment>();
   for (const each of gets[1]?.keys ?? []) {
     const unit = each.key.slice(each.key.lastIndexOf('/') + 1);

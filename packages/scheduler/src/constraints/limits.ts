@@ -39,7 +39,7 @@ function placementBlocker(unit: UnitSpec, host: Host, snapshot: ClusterSnapshot)
   const { confinedIn } = unit;
   if (confinedIn === undefined) return null;
   if (allProjectLimits(snapshot).get(confinedIn) === null)
-    return `the limits of ${confinedIn} cannot be read: mend their record with etcdctl`;
+    return `the limits of ${confinedIn} cannot be read: repair their record with etcdctl`;
   const { machine } = host;
   if (!knowsFeature(machine, 'limits')) return 'its musterd is too old for confined units';
   return machine.cannotConfine ? "its systemd is a user's, or too old for confined units" : null;

@@ -120,7 +120,7 @@ async function waitForReboots(
       const now = body.machines.find((each) => each.machine === machine);
       const name = nameOf(machine);
       if (now === undefined || (now.task !== 'reboot' && now.bootId === bootId)) {
-        throw new CommandFailedError(`the reboot of ${name} was called off`);
+        throw new CommandFailedError(`the reboot of ${name} was canceled`);
       }
       const reason = osUpdateReasonText(now, nameOf);
       if (now.problem !== null) {

@@ -83,15 +83,15 @@ test('reboot ends with a problem, and a second one keeps the slot and what had f
 test('updates and status name the remedy for a machine that is rebooted again and again', async () => {
   await cli.musterctl('reboot', '--no-block', m1);
   changeTask({ state: 'checking', problem: 'too often', isLooping: true });
-  const remedy = /too often[^]*mend what asks for the reboots .*musterctl uncordon host-12/;
+  const remedy = /too often[^]*correct what asks for the reboots .*musterctl uncordon host-12/;
   expect((await cli.musterctl('updates')).out).toMatch(remedy);
-  expect((await cli.musterctl('status')).out).toMatch(/To go on, mend what asks for the reboots/);
+  expect((await cli.musterctl('status')).out).toMatch(/To go on, correct what asks for the reboots/);
   await cli.musterctl('reboot', '--no-block', m1);
   expect(stored().task).not.toHaveProperty('isLooping');
 });
 
 test.each([
-  ['boot-1234', 1, 'was called off'],
+  ['boot-1234', 1, 'was canceled'],
   ['another', 0, 'host-12 has rebooted.'],
 ])('when the task ends in the boot %s, reboot ends with %d', async (bootId, expected, text) => {
   const waiting = cli.musterctl('reboot', m1);
