@@ -1,8 +1,9 @@
 import { escapeControls } from '@muster/core';
 import type { DataOperationBody } from '@muster/protocol';
+import { CommandFailedError } from '../args/errors.ts';
 import { assertFreshResponse } from '../connection/api-errors.ts';
 import type { CommandContext } from '../connection/context.ts';
-import { hostnameResolver } from '../connection/find-machine.ts';
+import { hostnameResolver, machinesWithName } from '../connection/find-machine.ts';
 import { confirm } from '../output/confirm.ts';
 import type { ConfirmOptions } from '../output/confirm.ts';
 import { formatByteSize } from '../output/plain-text.ts';
@@ -88,7 +89,13 @@ export async function undoRestore(
   // Without such a restore, the request is refused with the reason, or follows a running undo.
   const restore = (await client.dataOperations()).find((each) => each.unit === unit);
   if (restore?.canUndo === true) {
-    const home = escapeControls(nameOf(restore.oldDataOn ?? ''));
+    const id = restore.oldDataOn ?? '';
+    const [machine] = await machinesWithName(client, id);
+    const home = escapeControls(machine?.hostname ?? id);
+    if (machine?.state !== 'present')
+      throw new CommandFailedError(
+        `the old data of ${unit} are on ${home}, which is down: start it, and try again`,
+      );
     terminal.printError(
       `This will set aside all that ${unit} has written since its restore ${ageText(restore.at, Date.now())} ago.`,
     );

@@ -35,7 +35,11 @@ export function unfinishedText(
   endCommand: string,
 ): string {
   const command = dataOperationCommand(request, request.nameOf(request.to));
-  if (request.kind === 'restore') return `the units stay stopped until "${command}" succeeds`;
+  if (request.kind === 'restore') {
+    const stopped = `the units stay stopped until "${command}" succeeds`;
+    if (request.isUndo || request.snapshot === 'empty') return stopped;
+    return `${stopped}\n  To try another snapshot from "musterctl data list ${request.unit}", add: --snapshot ID`;
+  }
   const start = launched.length === 0 ? '' : `; musterctl start ${launched.join(' ')}`;
   return [
     `the move of ${request.unit} is unfinished`,

@@ -190,12 +190,13 @@ describe('[nightly]', () => {
 
     const said = await withFiles(1, 'refuse', () => failure('data restore --yes late'));
     expect(said).toContain(`The old data are not put back, because ${nameOf(2)} is down.`);
+    expect(said).toContain('add: --snapshot ID');
     expect(await ctl('status')).toMatch(
       /--snapshot ID\n.*If the machine with the old data returns/,
     );
 
     // An undo that comes too early must not use up the way back.
-    expect(await failure('data undo --yes late')).toContain('which is down');
+    expect(await failure('data undo --yes late')).toContain(`${nameOf(2)}, which is down`);
 
     await lab.boot(2);
     const advice = `The data from before the restore were left on ${nameOf(2)}`;
