@@ -41,11 +41,14 @@ add_examples() {
 }
 
 # The manual and the files that it links to, in the layout of the repository. For the npm package,
-# `files` in package.json has to name them too.
+# `files` in package.json has to name them too. The pages for developers and the screenshot are left
+# out, and links to those pages become plain text.
 add_manual() {
   mkdir -p "$1"
-  cp -r --parents {README,CHANGELOG,CONTRIBUTING,SECURITY}.md docs units \
-    packages/{,dev/}*/*.md packaging/{*.md,alerts.yml,needrestart.conf} "$1/"
+  cp -r --parents {README,CHANGELOG,SECURITY}.md docs units packaging/{alerts.yml,needrestart.conf} "$1/"
+  rm -rf "$1"/docs/{internals,web.png}
+  find "$1" -name '*.md' -exec sed -Ei -e '/^!\[.*web\.png\)$/,+1d' \
+    -e 's,\[([^]]*)\]\([./]*(internals/[^#)]*|CONTRIBUTING\.md)[^)]*\),\1 (\2 in the source),g' {} +
   chmod -R u=rwX,go=rX,a-s "$1"
 }
 

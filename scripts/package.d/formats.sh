@@ -1,13 +1,14 @@
 # Packs the files: for npm and for systemd-sysext. packaging/tree.sh has the .deb.
 # shellcheck shell=bash
 
-# The same files as `npm pack` in the checkout gives, without what only developers need in
-# package.json, and with musterd compressed.
+# The files that `npm pack` in the checkout gives, without what only developers need, and with
+# musterd compressed.
 make_tgz() {
   local root=$WORK/npm
   install -D -m 0644 -t "$root" LICENSE
   add_manual "$root"
   cp -r packaging "$root/"
+  rm -r "$root"/packaging/{*.md,rpm,sysext}
   chmod -R u=rwX,go=rX,a-s "$root/packaging"
   cp -r "$WORK/dist" "$root/"
   node scripts/package.d/compress-program.mjs "$root/dist/musterd.cjs"
@@ -15,7 +16,9 @@ make_tgz() {
     JSON.stringify({ name, version: process.argv[1], description, license, engines, bin, files }, null, 2)' \
     "$VERSION" >"$root/package.json"
   (cd "$root" && quietly npm pack)
-  publish "$root/muster-$VERSION.tgz" "muster-$VERSION.tgz"
+  # libdeflate finds a shorter gzip stream than npm's zlib.
+  gzip -dc "$root/muster-$VERSION.tgz" | libdeflate-gzip -12 >"$root.tgz"
+  publish "$root.tgz" "muster-$VERSION.tgz"
 }
 
 add_man_pages() {

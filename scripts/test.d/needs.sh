@@ -35,6 +35,7 @@ programs_of() {
     redis) echo redis-cli:redis-tools ;;
     apt) echo apt-get:apt dpkg-deb:dpkg ;;
     ext4) echo mkfs.ext4:e2fsprogs ;;
+    libdeflate) echo libdeflate-gzip:libdeflate-tools ;;
     nft) echo nft:nftables ;;
     promtool) echo promtool:prometheus ;;
     age | caddy | catatonit | chromium | curl | fish | git | haproxy | jq | lego | nginx | restic | rsync | strace | tmux | zsh) echo "$1:$1" ;;

@@ -103,24 +103,18 @@ export function downloadFromNpm(spec: string, integrity: string, scratch: string
 
 /** Packs the files that packaging/tree.sh needs. */
 function packSource(root: string): Buffer {
-  const below = (folder: string, recursive = false): string[] =>
-    readdirSync(join(root, folder), { recursive, encoding: 'utf8' }).map(
+  const below = (folder: string): string[] =>
+    readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map(
       (name) => `${folder}/${name.replaceAll('\\', '/')}`,
     );
-  const is = (path: string) => statSync(join(root, path));
-  const withPages = [
-    '.',
-    'packages',
-    ...[...below('packages'), ...below('packages/dev')].filter((path) => is(path).isDirectory()),
-  ];
   const paths = [
     'LICENSE',
+    ...['README', 'CHANGELOG', 'SECURITY'].map((name) => `${name}.md`),
     ...['LICENSES.txt', 'musterctl.cjs', 'musterd.cjs'].map((name) => `dist/${name}`),
-    ...withPages.flatMap((folder) => below(folder)).filter((path) => path.endsWith('.md')),
-    ...['docs', 'units', 'packaging'].flatMap((folder) => below(folder, true)),
+    ...['docs', 'units', 'packaging'].flatMap(below),
   ];
   const entries = paths
-    .filter((path) => is(path).isFile())
+    .filter((path) => statSync(join(root, path)).isFile())
     .flatMap((path) => {
       const content = readFileSync(join(root, path));
       // Windows has no executable bit.

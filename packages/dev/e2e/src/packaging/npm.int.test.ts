@@ -1,3 +1,4 @@
+// needs: libdeflate
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
@@ -19,15 +20,26 @@ const installed = () =>
     'bin/musterctl --version; bin/musterd --version; ls lib/node_modules/muster | LC_ALL=C sort | xargs',
     `${scratch}/prefix`,
   );
-const complete = `musterctl version ${version}\nmusterd ${version}\nCHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md dist docs package.json packages packaging units`;
+const versions = `musterctl version ${version}\nmusterd ${version}`;
+const complete = `${versions}\nCHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md dist docs package.json packages packaging units`;
 
 test('the .tgz gives both programs and the manual, without dependencies [nightly]', async () => {
   await sh(`scripts/package tgz --out ${scratch}`);
   await install('npm --offline', './*.tgz');
-  expect(await installed()).toBe(complete);
-  for (const file of ['docs', 'units', 'packaging/alerts.yml'])
-    await sh(`diff -r ${file} "$(npm root -g --prefix ${scratch}/prefix)/muster/${file}"`);
-  expect(deadLinksBelow(`${scratch}/prefix/lib/node_modules/muster`)).toEqual([]);
+  expect(await installed()).toBe(
+    `${versions}\nCHANGELOG.md LICENSE README.md SECURITY.md dist docs package.json packaging units`,
+  );
+
+  const root = `${scratch}/prefix/lib/node_modules/muster`;
+  for (const file of ['units', 'packaging/alerts.yml']) await sh(`diff -r ${file} ${root}/${file}`);
+  // The two pages that differ have links to pages for developers.
+  expect((await sh(`LC_ALL=C diff -rq docs ${root}/docs || true`)).split('\n')).toEqual([
+    `Files docs/README.md and ${root}/docs/README.md differ`,
+    'Only in docs: internals',
+    `Files docs/reference/performance.md and ${root}/docs/reference/performance.md differ`,
+    'Only in docs: web.png',
+  ]);
+  expect(deadLinksBelow(root)).toEqual([]);
 });
 
 test.each([
