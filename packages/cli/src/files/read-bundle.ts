@@ -353,7 +353,8 @@ class SourceErrorCollector {
   #add(path: string, problem: string, remedy: string): void {
     const rule = escapeIgnorePattern(path).replace(/\uFFFD+/g, '*');
     let advice = path === '' ? remedy : `${remedy}, or write "${rule}" into ${this.rulesFile}`;
-    if (this.#listing.kind === 'download') advice = 'download it yourself, and name a corrected copy';
+    if (this.#listing.kind === 'download')
+      advice = 'download it yourself, and name a corrected copy';
     this.#reasons.push(`${displayPath(this.#label, path)} ${problem}: ${advice}`);
   }
 }

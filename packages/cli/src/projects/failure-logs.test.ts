@@ -87,7 +87,7 @@ test('a machine that does not answer costs only the lines', async () => {
 
 test('the last line says what runs, and how to go on', () => {
   expect(stuckRolloutMessage(stuck('done'), 'musterctl', false)).toBe(
-    'shop is stuck at revision 3: web@1.service failed its check; web@{1..3}.service run their last working version. Correct it, or: musterctl rollout undo shop. If the file is not to blame: musterctl rollout retry shop',
+    'shop is stuck at revision 3: web@1.service failed its health check (Check=); web@{1..3}.service run their last working version. Correct it, or: musterctl rollout undo shop. If the file is not to blame: musterctl rollout retry shop',
   );
   expect(stuckRolloutMessage(stuck('failed'), 'musterctl', true)).toContain(
     'web@1.service fails with its last working version as well; web@{2,3}.service run their last working version. Correct it, or: musterctl rollout undo --prune shop',

@@ -98,7 +98,8 @@ export function stuckRolloutMessage(
 ): string {
   const { project, number, units, completed, stuckAt } = rollout;
   const { unit, failure } = units.find((each) => each.unit === stuckAt?.unit) ?? {};
-  const why = failure?.code === 'unhealthy' ? `${unit} failed its check` : rollout.why;
+  const why =
+    failure?.code === 'unhealthy' ? `${unit} failed its health check (Check=)` : rollout.why;
   const say = (rows: readonly Row[], one: string, several: string): string[] => {
     if (rows.length === 0) return [];
     return [`${shortNameList(rows.map((row) => row.unit))} ${rows.length === 1 ? one : several}`];

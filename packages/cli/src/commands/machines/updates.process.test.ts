@@ -85,7 +85,9 @@ test('updates and status name the remedy for a machine that is rebooted again an
   changeTask({ state: 'checking', problem: 'too often', isLooping: true });
   const remedy = /too often[^]*correct what asks for the reboots .*musterctl uncordon host-12/;
   expect((await cli.musterctl('updates')).out).toMatch(remedy);
-  expect((await cli.musterctl('status')).out).toMatch(/To go on, correct what asks for the reboots/);
+  expect((await cli.musterctl('status')).out).toMatch(
+    /To go on, correct what asks for the reboots/,
+  );
   await cli.musterctl('reboot', '--no-block', m1);
   expect(stored().task).not.toHaveProperty('isLooping');
 });
