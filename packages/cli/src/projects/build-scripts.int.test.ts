@@ -113,6 +113,15 @@ test('a build of Next.js without a standalone server names the remedies', async 
 describe('[nightly] with other tools', () => {
   const berry = 'YARN_NODE_LINKER=node-modules npx --yes --package @yarnpkg/cli-dist@4 yarn';
 
+  // A new project pins Node.js 24, and pnpm 11 does not run on Node.js 20.
+  beforeEach(async () => {
+    const node = `node-linux-${process.arch}`;
+    await sh(
+      `npm install --prefix . --no-audit --no-fund ${node}@24; ln -sfn node_modules/${node} my-app-node`,
+      'srv',
+    );
+  });
+
   test.each([
     ['pnpm@8', 'npx --yes pnpm@8 install', {}],
     ['pnpm@9', 'npx --yes pnpm@10 install', {}],
