@@ -15,6 +15,15 @@ test('a machine that has rebooted since its drain is out of service, unlike a co
   expect(s.task('waiting', { isForced: true }).step()).toBe('draining: it is next');
 });
 
+test('a reboot that a drained machine blocks gives its slot back, so that a repair can have it', () => {
+  const s = new Scene();
+  for (const id of ['m3', 'm4', 'm5', 'm6']) s.cluster.machines.delete(id);
+  s.cluster.drain('m2');
+  expect(s.task('draining').step()).toContain('stays: more than half');
+  s.elapsedMs = 5 * 60_000;
+  expect(s.step()).toContain('waiting: more than half');
+});
+
 test('an update waits with a whole service that only a drained machine could take', () => {
   const s = new Scene();
   for (const id of ['m1', 'm2']) s.machine({ metadata: { az: 'a', role: 'web' } }, id);

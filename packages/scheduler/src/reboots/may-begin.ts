@@ -116,7 +116,8 @@ function isFirstWithVersion(
   return true;
 }
 
-function clusterBlocker(
+/** Returns why the cluster as a whole cannot do without the machine, or null. */
+export function clusterBlocker(
   { model: { snapshot } }: RebootContext,
   reboot: Reboot,
   others: readonly Reboot[],
