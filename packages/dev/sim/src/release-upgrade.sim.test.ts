@@ -23,6 +23,8 @@ const untilSoaking = (): Promise<void> =>
   cluster.until(async () => (await cluster.rollout())?.canary?.soakEndsAt != null);
 const untilEnded = (): Promise<void> =>
   cluster.until(async () => (await cluster.rollout())?.failedUpgrade !== undefined);
+const untilUndoFails = (): Promise<void> =>
+  cluster.until(async () => (await cluster.rollout())?.canary?.undos?.[0]?.stage === 'failed');
 
 afterEach(async () => {
   await cluster.stop();
@@ -92,7 +94,8 @@ test('an abandoned upgrade is not taken up again for a later version [nightly]',
   await upgrade();
   await untilSoaking();
   cluster.host('m1').apt.undo.refusal = { code: 'sticky-program-ran', detail: 'db.service' };
-  await cluster.until(async () => (await cluster.problems()).join().includes('(db.service)'));
+  await untilUndoFails();
+  expect((await cluster.problems()).join()).toContain('(db.service)');
   cluster.nextRelease.set('app', '3');
   cluster.archive.set('app', '1.1');
   await cluster.act('abandon');
@@ -105,7 +108,8 @@ test('start repairs a canary that could not undo, and the others follow [nightly
   await upgrade();
   await untilSoaking();
   cluster.host('m1').apt.undo.refusal = { code: 'sticky-program-ran', detail: 'db.service' };
-  await cluster.until(async () => (await cluster.problems()).join().includes('(db.service)'));
+  await untilUndoFails();
+  expect((await cluster.problems()).join()).toContain('(db.service)');
   cluster.nextRelease.set('app', '3');
   await cluster.act('start');
   await cluster.until(() => cluster.having('3').length === 3);
