@@ -11,6 +11,7 @@ import { lacksMajority, quorumStatusOf } from '@muster/core/recovery';
 import { caFingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { AccessGate } from './access/gate.ts';
+import { NoMajorityError } from './cluster/operations.ts';
 import { fleetErrorBody } from './fleet/errors.ts';
 import { FleetApi } from './fleet/fleet-api.ts';
 import { fleetPermission, fleetRoutePattern, resolveFleetPath } from './fleet/paths.ts';
@@ -190,10 +191,11 @@ function withReason(error: unknown, { outageReason, servers }: ApiServerOptions)
   if (!(error instanceof StoreUnavailableError)) return error;
   const reason = outageReason?.() ?? null;
   if (reason !== null) return new StoreUnavailableError(`${error.message}; ${reason}`);
+  if (error instanceof NoMajorityError) return error;
   const votes = servers?.last && quorumStatusOf(servers.last);
   if (!votes || votes.answering === 0 || !lacksMajority(votes)) return error;
   const count = `${votes.answering} of ${votes.voters} voting servers`;
-  return new StoreUnavailableError(`etcd has no majority, only ${count} (${error.message})`);
+  return new StoreUnavailableError(`etcd has no majority, with only ${count} (${error.message})`);
 }
 
 /** The header tells a client that nothing was done, so that it may ask another server. */

@@ -75,12 +75,15 @@ export const clusterOperations = defineOperations({
   },
 });
 
+/** Its message already says how many servers answer. */
+export class NoMajorityError extends StoreUnavailableError {}
+
 /** If etcd has not been read within this time, the servers are polled to find out why. */
 const quorumCheckDelayMs = 1000;
 
 /**
  * Waits for the first read of the cluster, but fails early if etcd has lost its quorum.
- * @throws {StoreUnavailableError}
+ * @throws {NoMajorityError}
  */
 async function untilClusterIsRead({ units, servers, clock }: ControlContext): Promise<void> {
   if (servers?.isManaged !== true) return;
@@ -91,7 +94,7 @@ async function untilClusterIsRead({ units, servers, clock }: ControlContext): Pr
     const survey = over.signal.aborted ? null : await servers.look().catch(() => null);
     const votes = survey && quorumStatusOf(survey);
     if (votes === null || !lacksMajority(votes)) return read;
-    throw new StoreUnavailableError(
+    throw new NoMajorityError(
       `${describeQuorum(votes)}; "musterctl servers" shows which are down`,
     );
   };

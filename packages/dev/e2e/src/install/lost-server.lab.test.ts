@@ -134,6 +134,6 @@ test('after a boot without a majority, a reader still sees the servers [nightly]
   // The version of the second server's musterd comes from that machine itself.
   expect(list).toMatch(new RegExp(`^${(await lab.machine(2)).name} .* down +\\d`, 'm'));
   expect(await said(1, 'status')).toMatch(
-    /etcd has no majority.*keep running.*musterctl recover.*"musterctl servers"/s,
+    /keep running.*etcd has no majority.*musterctl recover.*"musterctl servers"/s,
   );
 });
