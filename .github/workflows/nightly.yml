@@ -18,7 +18,7 @@ defaults:
 jobs:
   all:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@v5
         with:

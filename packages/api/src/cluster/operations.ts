@@ -94,9 +94,7 @@ async function untilClusterIsRead({ units, servers, clock }: ControlContext): Pr
     const survey = over.signal.aborted ? null : await servers.look().catch(() => null);
     const votes = survey && quorumStatusOf(survey);
     if (votes === null || !lacksMajority(votes)) return read;
-    throw new NoMajorityError(
-      `${describeQuorum(votes)}; "musterctl servers" shows which are down`,
-    );
+    throw new NoMajorityError(`${describeQuorum(votes)}; "musterctl servers" shows which are down`);
   };
   await Promise.race([read, failEarly()]);
 }
