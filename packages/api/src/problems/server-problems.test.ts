@@ -9,6 +9,7 @@ import {
   wellMember,
 } from '../../../core/src/testing/servers.ts';
 import { encodeUnit } from '../../../registry/src/records/codec.ts';
+import { encodeDataOperation } from '../../../registry/src/records/data-operation-codec.ts';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
 import { encodeMaintenance } from '../../../registry/src/records/maintenance-codec.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
@@ -58,6 +59,33 @@ test('a dead server is a problem until it is back, although no record changes', 
     ],
   });
   expect(await beside(seenServer(3))).toMatchObject({ total: 0, votes: { answering: 3 } });
+});
+
+test.each([
+  ['starting', 'keep it in the cluster until the restore of db.service has ended', 'forget'],
+  ['over', 'musterctl machine forget', 'keep it'],
+] as const)('while a restore is %s, the advice is: %s', async (phase, advice, other) => {
+  const unit = 'db.service';
+  const restore = encodeDataOperation({
+    kind: 'restore',
+    id: '20270104T080000',
+    to: here,
+    original: { machine: third },
+    phase,
+    units: [unit],
+    launched: [unit],
+    loaded: [],
+    paths: [],
+    oldData: [],
+    attempts: 1,
+    origin: { by: 'root' },
+    requestedAt: 1,
+    messages: [],
+  });
+  api.cluster.store.put(createKeyBuilder('/muster').dataOperation(unit), restore);
+  const down = (await beside(dead)).causes.find(({ code }) => code === 'server-down');
+  expect(down?.remedy).toContain(advice);
+  expect(down?.remedy).not.toContain(other);
 });
 
 test.each([

@@ -56,6 +56,17 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
   }
   // After the restore, `server-down` says how to replace a server.
   if (backedUp.length > 0) return steps.join('\n');
+  const restores = [...evidence.snapshot.dataOperations.values()].filter(
+    ({ kind, phase, original }) =>
+      kind === 'restore' && phase !== 'over' && original?.machine === id,
+  );
+  if (restores.length > 0) {
+    const names = shortList(restores.map(({ unit }) => unit));
+    steps.push(
+      `It has the old data, so keep it in the cluster until the restore of ${names} has ended.`,
+    );
+    return steps.join('\n');
+  }
   steps.push(`If it is lost for good, remove the machine from the cluster: ${forget}`);
   if (isServer) steps.push(`Then replace it: ${replaceServerCommand}`);
   return steps.join('\n');
