@@ -8,14 +8,17 @@ export interface ProblemSnapshot {
   readonly isPartial: boolean;
 }
 
-/**
- * For each subject key: the total time for which the problem has been present, and the time since
- * it disappeared. `goneMs` is null while the problem is present.
- */
-export type ProblemDurations = ReadonlyMap<
-  string,
-  { readonly heldMs: number; readonly goneMs: number | null }
->;
+interface ProblemHistory {
+  /** The total time for which the problem has been present. */
+  readonly heldMs: number;
+  /** The time since it disappeared, or null while it is present. */
+  readonly goneMs: number | null;
+  /** The blocked units that its open alert covers. */
+  readonly reportedUnits: ReadonlySet<string>;
+}
+
+/** The history of each problem, by subject key. */
+export type ProblemDurations = ReadonlyMap<string, ProblemHistory>;
 
 /** The outcome of sending a notification. `failure` is null if it was delivered. */
 export interface DeliveryResult {
@@ -41,11 +44,16 @@ const maxOpen = { units: 500, all: 1000 };
 
 /**
  * Whether the receiver has yet to learn of a problem. An open alert is not repeated when its symptom
- * changes. The exception is a machine for which units begin to wait, as after it was back for a
- * moment: its first alert has said nothing of an outage, and advises nothing for their data.
+ * changes. The exception is a machine for which further units begin to wait, as after it was back
+ * for a moment: its first alert has said nothing of their outage, and advises nothing for their data.
  */
-function isNews(subject: AlertSubject, open: OngoingAlert | undefined): boolean {
-  return open === undefined || (subject.blocksUnits && subject.title !== open.title);
+function isNews(
+  { title, blockedUnits }: AlertSubject,
+  open: OngoingAlert | undefined,
+  history: ProblemHistory | undefined,
+): boolean {
+  if (open === undefined) return true;
+  return title !== open.title && blockedUnits.some((unit) => !history?.reportedUnits.has(unit));
 }
 
 /** Advances each problem's timers by `ms`, assuming no change since the previous observation. */
@@ -62,14 +70,21 @@ export function advanceProblemTimes(
       const last = times.get(key);
       const subject = observation.subjects.get(key);
       const isOpen = openByKey.has(key);
-      const isReported = isOpen && (subject === undefined || !isNews(subject, openByKey.get(key)));
+      const isReported =
+        isOpen && (subject === undefined || !isNews(subject, openByKey.get(key), last));
       const holds = isOpen
         ? subject !== undefined || observation.isPartial
         : subject?.isExcused === false;
       const heldMs = (last?.heldMs ?? 0) + (last?.goneMs === null ? ms : 0);
       const goneMs = last?.goneMs == null ? 0 : last.goneMs + ms;
       if (!holds && !isOpen && goneMs >= endAfterMs) return [];
-      return [[key, { heldMs: isReported ? 0 : heldMs, goneMs: holds ? null : goneMs }] as const];
+      const earlier = isOpen ? (last?.reportedUnits ?? []) : [];
+      const history = {
+        heldMs: isReported ? 0 : heldMs,
+        goneMs: holds ? null : goneMs,
+        reportedUnits: new Set([...earlier, ...(isReported ? (subject?.blockedUnits ?? []) : [])]),
+      };
+      return [[key, history] as const];
     }),
   );
 }
@@ -108,7 +123,7 @@ export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
     const { key, code, title, isExcused, why, recovery } = subject;
     const isDue = !isExcused && (times.get(key)?.heldMs ?? 0) >= afterMs;
     const hasRoom = open.has(key) || open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
-    if (isDue && hasRoom && isNews(subject, open.get(key)))
+    if (isDue && hasRoom && isNews(subject, open.get(key), times.get(key)))
       add('began', { key, code, title }, { why, ...(recovery && { recovery }) });
   }
   for (const problem of record.open)

@@ -191,6 +191,16 @@ test('a machine that is reported is reported again when a service goes down with
   ]);
 });
 
+test('a machine is not reported again while its services are restored one by one', async () => {
+  const c = await new Leaders().open();
+  await c.loseMachine('a and b are down', ['a.service', 'b.service'], 300);
+  await c.loseMachine('b is down', ['b.service'], 300);
+  expect(c.changes).toEqual(['began a and b are down']);
+
+  await c.loseMachine('c is down', ['c.service'], 300);
+  expect(c.changes).toEqual(['began a and b are down', 'began c is down']);
+});
+
 test('1,000 instances that fail in different ways give one change', async () => {
   const c = await new Leaders().open();
   await c.fail(many('web@', 1000), 120);

@@ -10,8 +10,8 @@ export interface AlertSubject extends OngoingAlert {
   readonly recovery?: readonly string[];
   /** True if the problem is expected, as while its machines reboot. The alert neither begins nor ends. */
   readonly isExcused: boolean;
-  /** True if units wait for a lost machine. */
-  readonly blocksUnits: boolean;
+  /** The units that wait for a lost machine. */
+  readonly blockedUnits: readonly string[];
 }
 
 /**
@@ -57,7 +57,7 @@ export function groupProblemsBySubject(
       isExcused:
         (code === 'files-few-copies' && problem.partOf !== undefined) ||
         (machines.length > 0 && machines.every((machine) => isExcused(machine, code))),
-      blocksUnits: code === 'machine-absent' && units.length > 0,
+      blockedUnits: code === 'machine-absent' ? units : [],
     });
   }
   return subjects;
