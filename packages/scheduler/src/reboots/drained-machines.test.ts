@@ -24,6 +24,14 @@ test('a reboot that a drained machine blocks gives its slot back, so that a repa
   expect(s.step()).toContain('waiting: more than half');
 });
 
+test('a reboot keeps its slot while the record of the packages cannot be read', () => {
+  const s = new Scene();
+  s.cluster.corrupt.push({ key: '/muster/packages/default', problem: '' });
+  expect(s.task('draining').step()).toContain('stays: the record');
+  s.elapsedMs = 5 * 60_000;
+  expect(s.step()).toContain('stays: the record');
+});
+
 test('an update waits with a whole service that only a drained machine could take', () => {
   const s = new Scene();
   for (const id of ['m1', 'm2']) s.machine({ metadata: { az: 'a', role: 'web' } }, id);

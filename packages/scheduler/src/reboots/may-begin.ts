@@ -116,17 +116,29 @@ function isFirstWithVersion(
   return true;
 }
 
-/** Returns why the cluster as a whole cannot do without the machine, or null. */
-export function clusterBlocker(
+function clusterBlocker(
+  context: RebootContext,
+  reboot: Reboot,
+  others: readonly Reboot[],
+): string | null {
+  const { snapshot } = context.model;
+  const unreadable = snapshot.corrupt.find(({ key }) =>
+    /\/(?:maintenance|updates|packages)\/[^/]+$/.test(key),
+  );
+  if (unreadable !== undefined) return `the record ${unreadable.key} does not parse`;
+  const tooMany = capacityBlocker(context, reboot, others);
+  if (tooMany !== null) return tooMany;
+  const [older] = machinesTooOldFor(snapshot, 'reboots');
+  return older === undefined ? null : `the musterd of ${older} is too old: upgrade it`;
+}
+
+/** Returns why too many machines would be out of service with this one, or null. */
+export function capacityBlocker(
   { model: { snapshot } }: RebootContext,
   reboot: Reboot,
   others: readonly Reboot[],
 ): string | null {
-  const { machines, maintenance, corrupt } = snapshot;
-  const unreadable = corrupt.find(({ key }) =>
-    /\/(?:maintenance|updates|packages)\/[^/]+$/.test(key),
-  );
-  if (unreadable !== undefined) return `the record ${unreadable.key} does not parse`;
+  const { machines, maintenance } = snapshot;
   const drained = [...maintenance.values()]
     .filter((each) => (reboot.task.isForced ? each.task?.type === 'drain' : isDrained(each)))
     .flatMap(({ machine }) => (machine === reboot.id ? [] : machine));
@@ -137,6 +149,5 @@ export function clusterBlocker(
       drained.length === 0 ? '' : `: ${drained[0]} is drained until \`musterctl uncordon\``;
     return `more than half of the ${total} machines would be out of service${cause}`;
   }
-  const [older] = machinesTooOldFor(snapshot, 'reboots');
-  return older === undefined ? null : `the musterd of ${older} is too old: upgrade it`;
+  return null;
 }

@@ -15,7 +15,7 @@ import type { JobPauseStep } from '../moves/triggered-jobs.ts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { etcdRebootBlocker } from './etcd-rule.ts';
 import { hasNewCrashLoop, unitsFailedBeforeReboot, healthProblemAfterReboot } from './health.ts';
-import { clusterBlocker, osUpdateBlocker, rebootStartBlocker } from './may-begin.ts';
+import { capacityBlocker, osUpdateBlocker, rebootStartBlocker } from './may-begin.ts';
 import { hasBegun, withPermission } from './package-rules.ts';
 import { pauseJobsForReboot } from './pause-jobs.ts';
 import { forecastDrain, unitRebootBlocker } from './staying-units.ts';
@@ -223,7 +223,8 @@ function holdUp(
   const { snapshot } = context.model;
   const keepsSlot = task.isRepeated === true || hasBegun(snapshot, snapshot.machines.get(id));
   // A machine that was drained meanwhile may need this slot for the repair that ends its drain.
-  const lasting = clusterBlocker(context, reboot, down) ?? blockerAfterDrain(context, reboot, down);
+  const lasting =
+    capacityBlocker(context, reboot, down) ?? blockerAfterDrain(context, reboot, down);
   const isBlocked = !keepsSlot && lasting !== null;
   if (!isBlocked || !hasLasted(`${id} blocked`, blockedLimitMs)) return wait(context, reboot, why);
   const waiting = { ...unpaused(task), state: 'waiting' as const, since: at };
