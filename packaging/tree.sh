@@ -48,7 +48,8 @@ add_manual() {
   cp -r --parents {README,CHANGELOG,SECURITY}.md docs units packaging/{alerts.yml,needrestart.conf} "$1/"
   rm -rf "$1"/docs/{internals,web.png}
   find "$1" -name '*.md' -exec sed -Ei -e '/^!\[.*web\.png\)$/,+1d' \
-    -e 's,\[([^]]*)\]\([./]*(internals/[^#)]*|CONTRIBUTING\.md)[^)]*\),\1 (\2 in the source),g' {} +
+    -e 's,\[([^]]*)\]\([./]*(internals/[^#)]*)[^)]*\),\1 (docs/\2 in the source),g' \
+    -e 's,\[([^]]*)\]\([./]*CONTRIBUTING\.md[^)]*\),\1 (CONTRIBUTING.md in the source),g' {} +
   chmod -R u=rwX,go=rX,a-s "$1"
 }
 
