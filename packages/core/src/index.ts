@@ -154,6 +154,7 @@ export {
   canCancelDataOperation,
   canUndoDataRestore,
   dataOperationCommand,
+  otherSnapshotAdvice,
   dataOperationHelperPrefix,
   dataOperationKinds,
   dataOperationPhases,

@@ -96,7 +96,7 @@ export const fileOperations = defineOperations({
       deployers: 'caller',
       summary: 'Uploads a file bundle, and responds when it is safely stored.',
       description:
-        'The response comes when the bundle has two replicas, or one if no second machine for them is reachable. If all other such machines are full or their musterd is stopped, one is enough after 15 s, and `warnings` says so. An upload can be repeated after any failure, and also repairs a lost bundle. After `files-few-copies`, the keepers keep trying, and the next upload sends no file again. To continue with one replica, stop musterd on the keepers that do not fetch. Start it again after the upload, or their units move after `agent.away`. A server calls this only to forward an upload.',
+        'The response comes when the bundle has two replicas, or one if no second machine for them is reachable. If all other such machines are full or their musterd is stopped, one is enough after 15 s, and `warnings` says so. An upload can be repeated after any failure, and also repairs a lost bundle. After `files-few-copies`, those machines keep trying, and the next upload sends no file again. To continue with one replica, stop musterd on those that do not fetch. Start it again after the upload, or their units move after `agent.away`. A server calls this only to forward an upload.',
       query: schemas.bundleUploadQuery,
       errors: [
         ...passedOn,

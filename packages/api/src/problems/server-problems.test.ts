@@ -1,4 +1,5 @@
 import { hashUnitFile, parseUnitFile, recordVersion } from '@muster/core';
+import type { DataOperation } from '@muster/core';
 import type { SurveyedServer, ServerHealth } from '@muster/core/recovery';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import {
@@ -59,33 +60,6 @@ test('a dead server is a problem until it is back, although no record changes', 
     ],
   });
   expect(await beside(seenServer(3))).toMatchObject({ total: 0, votes: { answering: 3 } });
-});
-
-test.each([
-  ['starting', 'keep it in the cluster until the restore of db.service has ended', 'forget'],
-  ['over', 'musterctl machine forget', 'keep it'],
-] as const)('while a restore is %s, the advice is: %s', async (phase, advice, other) => {
-  const unit = 'db.service';
-  const restore = encodeDataOperation({
-    kind: 'restore',
-    id: '20270104T080000',
-    to: here,
-    original: { machine: third },
-    phase,
-    units: [unit],
-    launched: [unit],
-    loaded: [],
-    paths: [],
-    oldData: [],
-    attempts: 1,
-    origin: { by: 'root' },
-    requestedAt: 1,
-    messages: [],
-  });
-  api.cluster.store.put(createKeyBuilder('/muster').dataOperation(unit), restore);
-  const down = (await beside(dead)).causes.find(({ code }) => code === 'server-down');
-  expect(down?.remedy).toContain(advice);
-  expect(down?.remedy).not.toContain(other);
 });
 
 test.each([
@@ -173,10 +147,8 @@ test.each<[string, Partial<ServerHealth>, Partial<ServerHealth>]>([
   ]);
 });
 
-test('the data of a dead server are restored before it is forgotten', async () => {
-  const unit = 'db.service';
-  const file =
-    '[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\nSticky=yes\nBackup=daily\n';
+async function addStickyUnitOfDeadServer(unit: string, options = ''): Promise<void> {
+  const file = `[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\nSticky=yes\n${options}`;
   const { store, units } = api.cluster;
   const keys = createKeyBuilder('/muster');
   const hash = hashUnitFile(parseUnitFile(file));
@@ -185,6 +157,11 @@ test('the data of a dead server are restored before it is forgotten', async () =
   store.put(keys.file(hash), file);
   store.put(keys.unit(unit), encodeUnit({ ...record, origin: { by: 'test' } }, 'nonce'));
   await units.writePins([{ unit, pin: { machine: third }, expect: 0 }]);
+}
+
+test('the data of a dead server are restored before it is forgotten', async () => {
+  await addStickyUnitOfDeadServer('db.service', 'Backup=daily\n');
+  const { store } = api.cluster;
   const shown = async () => (await beside(dead)).causes.filter(({ partOf }) => !partOf);
   expect(await shown()).toMatchObject([
     { code: 'machine-absent', remedy: expect.stringContaining('There is no backup') },
@@ -192,4 +169,56 @@ test('the data of a dead server are restored before it is forgotten', async () =
   store.put('/muster/leader', JSON.stringify({ machine: here, apiUrl: null, recordVersion }));
   await api.request('PUT', '/v1/credentials/shop-backup.env', { body: { value: btoa('A=b') } });
   expect((await shown())[0]?.remedy).toMatch(/^Start .*\n.* loses .*data restore db.service$/);
+});
+
+describe('during a restore of the data of a dead server', () => {
+  const unit = 'db.service';
+  const keep = 'keep it in the cluster until the restore of db.service has ended';
+
+  async function adviceDuring(more: Partial<DataOperation>): Promise<string> {
+    const restore = encodeDataOperation(
+      {
+        kind: 'restore',
+        id: '20270104T080000',
+        to: here,
+        original: { machine: third },
+        phase: 'starting',
+        units: [unit],
+        launched: [unit],
+        loaded: [],
+        paths: [],
+        oldData: [],
+        attempts: 1,
+        origin: { by: 'root' },
+        requestedAt: 1,
+        messages: [],
+        ...more,
+      },
+      'nonce',
+    );
+    api.cluster.store.put(createKeyBuilder('/muster').dataOperation(unit), restore);
+    return (await beside(dead)).causes.map(({ remedy }) => remedy).join('\n');
+  }
+
+  test('the advice is to forget it only afterwards', async () => {
+    const advice = await adviceDuring({});
+    expect(advice).toContain(keep);
+    expect(advice).not.toContain('forget');
+    expect(await adviceDuring({ phase: 'over' })).toContain('musterctl machine forget');
+  });
+
+  test('that is also so if it has other data without a backup', async () => {
+    await addStickyUnitOfDeadServer('cache.service');
+    const advice = await adviceDuring({});
+    expect(advice).toContain('There is no backup of cache.service');
+    expect(advice).toContain(keep);
+    expect(advice).not.toContain('forget');
+  });
+
+  test('another snapshot is looked for among those of the same unit', async () => {
+    const source = { unit: 'old.service', project: 'shop' };
+    expect(await adviceDuring({ result: 'failed', source })).toContain(
+      '"musterctl data list db.service --from shop/old.service", add: --from shop/old.service --snapshot ID',
+    );
+  });
 });

@@ -92,10 +92,13 @@ export async function undoRestore(
     const id = restore.oldDataOn ?? '';
     const [machine] = await machinesWithName(client, id);
     const home = escapeControls(machine?.hostname ?? id);
-    if (machine?.state !== 'present')
-      throw new CommandFailedError(
-        `the old data of ${unit} are on ${home}, which is down: start it, and try again`,
-      );
+    if (machine?.state !== 'present') {
+      const reason =
+        machine?.state === 'former'
+          ? 'was removed from the cluster'
+          : 'is down: start it, and try again';
+      throw new CommandFailedError(`the old data of ${unit} are on ${home}, which ${reason}`);
+    }
     terminal.printError(
       `This will set aside all that ${unit} has written since its restore ${ageText(restore.at, Date.now())} ago.`,
     );

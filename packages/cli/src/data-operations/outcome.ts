@@ -1,4 +1,4 @@
-import { dataOperationCommand, escapeControls } from '@muster/core';
+import { dataOperationCommand, escapeControls, otherSnapshotAdvice } from '@muster/core';
 import type { DataOperationState } from '@muster/core';
 import { formatByteSize } from '../output/plain-text.ts';
 
@@ -38,7 +38,7 @@ export function unfinishedText(
   if (request.kind === 'restore') {
     const stopped = `the units stay stopped until "${command}" succeeds`;
     if (request.isUndo || request.snapshot === 'empty') return stopped;
-    return `${stopped}\n  To try another snapshot from "musterctl data list ${request.unit}", add: --snapshot ID`;
+    return `${stopped}\n  ${escapeControls(otherSnapshotAdvice(request))}`;
   }
   const start = launched.length === 0 ? '' : `; musterctl start ${launched.join(' ')}`;
   return [

@@ -59,7 +59,7 @@ export async function restoreData(
   const isSame = begunWith !== undefined && keepsSnapshot && machine === earlier?.to;
   if (isSame && operation?.result === null && operation.undo !== true) {
     // A new request would restore the data a second time if this operation had just ended.
-    const same = { ...request, to: operation.to, snapshot: begunWith };
+    const same = { ...request, ...options, to: operation.to, snapshot: begunWith };
     const begun = { operation, revision: operation.requestedAt + 1 };
     await awaitOutcome(context, same, await followOperation(context, same, begun));
     return escapeControls(nameOf(operation.to));

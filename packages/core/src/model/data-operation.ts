@@ -142,3 +142,13 @@ export function dataOperationCommand(
   if (isUndo) return `musterctl data undo ${unit}`;
   return `musterctl data restore ${snapshot === 'empty' ? '--empty ' : ''}${unit}`;
 }
+
+/** Says how to repeat a failed restore with another snapshot from the same source. */
+export function otherSnapshotAdvice({
+  unit,
+  source,
+}: Pick<DataOperationState, 'unit' | 'source'>): string {
+  const project = source?.project ? `${source.project}/` : '';
+  const from = source === undefined ? '' : ` --from ${project}${source.unit}`;
+  return `To try another snapshot from "musterctl data list ${unit}${from}", add:${from} --snapshot ID`;
+}

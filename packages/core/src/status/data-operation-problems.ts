@@ -3,6 +3,7 @@ import {
   canCancelDataOperation,
   canUndoDataRestore,
   dataOperationCommand,
+  otherSnapshotAdvice,
 } from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import { knowsFeature } from '../model/feature-versions.ts';
@@ -78,8 +79,7 @@ function stepsAfterFailure(
   const retries = [`To try again: ${command}`];
   if (kind === 'move' || isUndo) return retries;
 
-  if (snapshot !== 'empty')
-    retries.push(`To try another snapshot from "musterctl data list ${unit}", add: --snapshot ID`);
+  if (snapshot !== 'empty') retries.push(otherSnapshotAdvice(operation));
   if (original === undefined || !canUndoDataRestore(operation)) return retries;
 
   const undo = `musterctl data undo ${unit}`;
@@ -87,7 +87,7 @@ function stepsAfterFailure(
   return home === undefined
     ? [...retries, `If the machine with the old data returns, you can go back to them: ${undo}`]
     : [
-        `The data from before the restore were left on ${home}. To set the restored ones aside, and return to them: ${undo}`,
+        `The data from before the restore were left on ${home}. To return to them, and set the restored data aside: ${undo}`,
         ...retries,
       ];
 }

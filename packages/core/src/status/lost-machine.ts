@@ -46,30 +46,33 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
       `If it is lost for good, make sure that it is off. ${restorePrice(evidence, unit)}: musterctl data restore ${unit}`,
     );
   }
+  const keep = adviceDuringRestore(evidence, id);
   if (unsaved.length > 0) {
     const names = shortList(unsaved);
     steps.push(
       `There is no backup of ${names}. If the machine is lost for good and you have your own copy, make sure that it is off, and put the copy on another machine. That loses what was written since the copy: musterctl move UNIT MACHINE`,
-      `Only if ${id} is lost for good, forget it. That gives up the data, and starts ${names} empty: ${forget}`,
+      keep ??
+        `Only if ${id} is lost for good, forget it. That gives up the data, and starts ${names} empty: ${forget}`,
     );
     return steps.join('\n');
   }
   // After the restore, `server-down` says how to replace a server.
   if (backedUp.length > 0) return steps.join('\n');
-  const restores = [...evidence.snapshot.dataOperations.values()].filter(
-    ({ kind, phase, original }) =>
-      kind === 'restore' && phase !== 'over' && original?.machine === id,
-  );
-  if (restores.length > 0) {
-    const names = shortList(restores.map(({ unit }) => unit));
-    steps.push(
-      `It has the old data, so keep it in the cluster until the restore of ${names} has ended.`,
-    );
-    return steps.join('\n');
-  }
+  if (keep !== null) return [...steps, keep].join('\n');
   steps.push(`If it is lost for good, remove the machine from the cluster: ${forget}`);
   if (isServer) steps.push(`Then replace it: ${replaceServerCommand}`);
   return steps.join('\n');
+}
+
+/** A restore that fails can return to the old data only while their machine is in the cluster. */
+function adviceDuringRestore({ snapshot }: ProblemEvidence, id: string): string | null {
+  const restores = [...snapshot.dataOperations.values()].filter(
+    ({ kind, phase, original }) =>
+      kind === 'restore' && phase !== 'over' && original?.machine === id,
+  );
+  if (restores.length === 0) return null;
+  const names = shortList(restores.map(({ unit }) => unit));
+  return `It has the old data, so keep it in the cluster until the restore of ${names} has ended.`;
 }
 
 function restorePrice({ snapshot, now }: ProblemEvidence, unit: string): string {

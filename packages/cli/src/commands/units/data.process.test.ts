@@ -30,18 +30,21 @@ test.each(['status', 'cancel'])(
   },
 );
 
-test('undo asks no question while the machine with the old data is down, and names it', async () => {
+test.each([
+  ['absent', 'is down: start it, and try again'],
+  ['former', 'was removed from the cluster'],
+])('undo asks no question if the machine with the old data is %s', async (state, reason) => {
   const [unit, id] = ['db.service', 'f'.repeat(32)];
   const answers: Record<string, object> = {
     'GET /v1/data-backups': { backups: [{ unit, units: [unit], project: null }] },
     'GET /v1/data-operations': { operations: [{ unit, at: 0, canUndo: true, oldDataOn: id }] },
-    'GET /v1/machine-names': { machines: [{ id, state: 'absent', hostname: 'node-9', names: [] }] },
+    'GET /v1/machine-names': { machines: [{ id, state, hostname: 'node-9', names: [] }] },
   };
   proxy.before = (call, answer) => {
     if (call in answers) answer.end(JSON.stringify(answers[call]));
   };
   expect(await proxy.run('data undo db')).toMatchObject({
     status: 1,
-    err: 'error: the old data of db.service are on node-9, which is down: start it, and try again\n',
+    err: `error: the old data of db.service are on node-9, which ${reason}\n`,
   });
 });
