@@ -93,9 +93,10 @@ export async function undoRestore(
     const [machine] = await machinesWithName(client, id);
     const home = escapeControls(machine?.hostname ?? id);
     if (machine?.state !== 'present') {
+      // A dead machine without a certificate of muster has no records either, and counts as former.
       const reason =
-        machine?.state === 'former'
-          ? 'was removed from the cluster'
+        machine?.state === 'former' && machine.isDown !== true
+          ? 'is down or was removed from the cluster'
           : 'is down: start it, and try again';
       throw new CommandFailedError(`the old data of ${unit} are on ${home}, which ${reason}`);
     }

@@ -31,14 +31,15 @@ test.each(['status', 'cancel'])(
 );
 
 test.each([
-  ['absent', 'is down: start it, and try again'],
-  ['former', 'was removed from the cluster'],
-])('undo asks no question if the machine with the old data is %s', async (state, reason) => {
+  [{ state: 'absent' }, 'is down: start it, and try again'],
+  [{ state: 'former', isDown: true }, 'is down: start it, and try again'],
+  [{ state: 'former' }, 'is down or was removed from the cluster'],
+])('undo asks no question if the machine with the old data is %j', async (known, reason) => {
   const [unit, id] = ['db.service', 'f'.repeat(32)];
   const answers: Record<string, object> = {
     'GET /v1/data-backups': { backups: [{ unit, units: [unit], project: null }] },
     'GET /v1/data-operations': { operations: [{ unit, at: 0, canUndo: true, oldDataOn: id }] },
-    'GET /v1/machine-names': { machines: [{ id, state, hostname: 'node-9', names: [] }] },
+    'GET /v1/machine-names': { machines: [{ id, ...known, hostname: 'node-9', names: [] }] },
   };
   proxy.before = (call, answer) => {
     if (call in answers) answer.end(JSON.stringify(answers[call]));
