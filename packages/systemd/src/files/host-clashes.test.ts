@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import fs, { mkdirSync, mkdtempSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import {
@@ -96,6 +96,17 @@ test.each(['lib', 'cache', 'log'])(
     ]).toEqual([null, null, null]);
   },
 );
+
+test('a disk image that was made in the same second as the limits is no leftover', () => {
+  const stats = Object.assign(statSync(root), { birthtimeMs: 5000 });
+  const lstat = jest.spyOn(fs, 'lstatSync').mockReturnValue(stats);
+  const [sameSecond, nextSecond] = [5999, 6000].map((createdAt) =>
+    findLeftoverDirectory('shop', ['/var/lib/shop'], { createdAt, now: 9000 }, root),
+  );
+  lstat.mockRestore();
+  expect(sameSecond).toBeNull();
+  expect(nextSecond).toContain('is older than the limits');
+});
 
 test('a machine whose clock is behind creates no directory that it would refuse later', () => {
   const leftover = (now: number) =>

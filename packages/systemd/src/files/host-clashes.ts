@@ -105,11 +105,18 @@ export function findLeftoverDirectory(
     return `this machine's clock is behind the time at which ${project} got its limits: correct the clock`;
   const old = paths.find((path) => {
     const found = lstatSync(join(root, path), { throwIfNoEntry: false });
-    // The time is 0 on a file system that does not record it.
-    return found?.isDirectory() === true && found.birthtimeMs > 0 && found.birthtimeMs < createdAt;
+    return found?.isDirectory() === true && isBornBefore(found.birthtimeMs, createdAt);
   });
   if (old === undefined) return null;
   return `${old} on this machine is older than the limits of ${project}, so it may hold another unit's data: have it moved away, and copied back with "cp -a" if the project may read it`;
+}
+
+function isBornBefore(birthMs: number, timeMs: number): boolean {
+  // The time is 0 on a file system that does not record it.
+  if (birthMs <= 0) return false;
+  // mkfs.ext4 drops the fraction of the second, so the image of `DiskMax=` looks older than it is.
+  const latestBirthMs = birthMs % 1000 === 0 ? birthMs + 999 : birthMs;
+  return latestBirthMs < timeMs;
 }
 
 function isConfinedFile(path: string, project: string): boolean {
