@@ -13,8 +13,8 @@ interface ProblemHistory {
   readonly heldMs: number;
   /** The time since it disappeared, or null while it is present. */
   readonly goneMs: number | null;
-  /** The blocked units that its open alert covers. */
-  readonly reportedUnits: ReadonlySet<string>;
+  /** The latest title of its open alert, and the blocked units that this alert covers. */
+  readonly reported?: { readonly title: string; readonly units: ReadonlySet<string> };
 }
 
 /** The history of each problem, by subject key. */
@@ -53,7 +53,21 @@ function isNews(
   history: ProblemHistory | undefined,
 ): boolean {
   if (open === undefined) return true;
-  return title !== open.title && blockedUnits.some((unit) => !history?.reportedUnits.has(unit));
+  return title !== open.title && blockedUnits.some((unit) => !history?.reported?.units.has(unit));
+}
+
+/** Units count only when a title is sent, because one that waits later may not be down yet. */
+function reportedSoFar(
+  subject: AlertSubject | undefined,
+  open: OngoingAlert | undefined,
+  earlier: ProblemHistory['reported'],
+): ProblemHistory['reported'] {
+  if (open === undefined) return undefined;
+  if (subject?.title !== open.title || earlier?.title === open.title) return earlier;
+  return {
+    title: open.title,
+    units: new Set([...(earlier?.units ?? []), ...subject.blockedUnits]),
+  };
 }
 
 /** Advances each problem's timers by `ms`, assuming no change since the previous observation. */
@@ -78,11 +92,10 @@ export function advanceProblemTimes(
       const heldMs = (last?.heldMs ?? 0) + (last?.goneMs === null ? ms : 0);
       const goneMs = last?.goneMs == null ? 0 : last.goneMs + ms;
       if (!holds && !isOpen && goneMs >= endAfterMs) return [];
-      const earlier = isOpen ? (last?.reportedUnits ?? []) : [];
       const history = {
         heldMs: isReported ? 0 : heldMs,
         goneMs: holds ? null : goneMs,
-        reportedUnits: new Set([...earlier, ...(isReported ? (subject?.blockedUnits ?? []) : [])]),
+        reported: reportedSoFar(subject, openByKey.get(key), last?.reported),
       };
       return [[key, history] as const];
     }),

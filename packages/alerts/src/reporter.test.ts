@@ -201,6 +201,14 @@ test('a machine is not reported again while its services are restored one by one
   expect(c.changes).toEqual(['began a and b are down', 'began c is down']);
 });
 
+test('a unit that first only waits for its move is reported once it is down', async () => {
+  const c = await new Leaders().open();
+  await c.loseMachine('m is down', [], 300);
+  await c.loseMachine('m is down', ['web.service'], 10);
+  await c.loseMachine('web is down', ['web.service'], 300);
+  expect(c.changes).toEqual(['began m is down', 'began web is down']);
+});
+
 test('1,000 instances that fail in different ways give one change', async () => {
   const c = await new Leaders().open();
   await c.fail(many('web@', 1000), 120);
