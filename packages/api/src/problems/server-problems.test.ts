@@ -2,6 +2,7 @@ import { hashUnitFile, parseUnitFile, recordVersion } from '@muster/core';
 import type { DataOperation } from '@muster/core';
 import type { SurveyedServer, ServerHealth } from '@muster/core/recovery';
 import type { ClusterProblemsBody } from '@muster/protocol';
+import { findDownServers } from '../../../core/src/status/server-problems.ts';
 import {
   healthOf,
   mebi,
@@ -205,6 +206,21 @@ describe('during a restore of the data of a dead server', () => {
     expect(advice).toContain(keep);
     expect(advice).not.toContain('forget');
     expect(await adviceDuring({ phase: 'over' })).toContain('musterctl machine forget');
+  });
+
+  test('the commands of an alert begin with the same warning', async () => {
+    await adviceDuring({});
+    const snapshot = (await api.cluster.units.cluster()).snapshot();
+    const none = {
+      copies: [],
+      pending: [],
+      absent: [],
+      stuckRollouts: [],
+      stuckRollingUpdates: [],
+    };
+    const evidence = { ...none, snapshot, survey: { servers }, now: 0, silentSince: null };
+    const [down] = [findDownServers(evidence)].flat();
+    expect(down?.recovery?.[0]).toContain(keep);
   });
 
   test('that is also so if it has other data without a backup', async () => {

@@ -95,9 +95,9 @@ export async function undoRestore(
     if (machine?.state !== 'present') {
       // A dead machine without a certificate of muster has no records either, and counts as former.
       const reason =
-        machine?.state === 'former' && machine.isDown !== true
-          ? 'is down or was removed from the cluster'
-          : 'is down: start it, and try again';
+        machine?.state === 'absent' || machine?.isDown === true
+          ? 'is down: start it, and try again'
+          : 'is down or was removed from the cluster';
       throw new CommandFailedError(`the old data of ${unit} are on ${home}, which ${reason}`);
     }
     terminal.printError(

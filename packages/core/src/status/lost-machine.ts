@@ -65,14 +65,14 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
 }
 
 /** A restore that fails can return to the old data only while their machine is in the cluster. */
-function adviceDuringRestore({ snapshot }: ProblemEvidence, id: string): string | null {
+export function adviceDuringRestore({ snapshot }: ProblemEvidence, id: string): string | null {
   const restores = [...snapshot.dataOperations.values()].filter(
     ({ kind, phase, original }) =>
       kind === 'restore' && phase !== 'over' && original?.machine === id,
   );
   if (restores.length === 0) return null;
   const names = shortList(restores.map(({ unit }) => unit));
-  return `It has the old data, so keep it in the cluster until the restore of ${names} has ended.`;
+  return `${id} has the old data, so keep it in the cluster until the restore of ${names} has ended.`;
 }
 
 function restorePrice({ snapshot, now }: ProblemEvidence, unit: string): string {

@@ -13,7 +13,7 @@ import {
 import type { SurveyedServer } from '../recovery/servers.ts';
 import { formatBytes } from '../text/quantities.ts';
 import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
-import { downMachineRemedy, replaceServerCommand } from './lost-machine.ts';
+import { adviceDuringRestore, downMachineRemedy, replaceServerCommand } from './lost-machine.ts';
 import { planEtcdMaintenance } from './maintenance-turn.ts';
 
 /** Whether a machine may be down because it reboots as planned. */
@@ -79,9 +79,11 @@ function remedyOf(
     };
   }
   if (machine === null) return { remedy: 'Bring it back.' };
+  const keep = adviceDuringRestore(evidence, machine);
+  const warning = keep === null ? [] : [`# ${keep}`];
   return {
     remedy: downMachineRemedy(evidence, machine),
-    recovery: [`musterctl machine forget ${machine}`, replaceServerCommand],
+    recovery: [...warning, `musterctl machine forget ${machine}`, replaceServerCommand],
   };
 }
 
