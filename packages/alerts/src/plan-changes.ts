@@ -14,7 +14,7 @@ interface ProblemHistory {
   /** The time since it disappeared, or null while it is present. */
   readonly goneMs: number | null;
   /** The latest title of its open alert, and the blocked units that this alert covers. */
-  readonly reported?: { readonly title: string; readonly units: ReadonlySet<string> };
+  readonly reported: { readonly title: string; readonly units: ReadonlySet<string> } | undefined;
 }
 
 /** The history of each problem, by subject key. */
