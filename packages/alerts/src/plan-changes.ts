@@ -56,7 +56,10 @@ function isNews(
   return title !== open.title && blockedUnits.some((unit) => !history?.reported?.units.has(unit));
 }
 
-/** Units count only when a title is sent, because one that waits later may not be down yet. */
+/**
+ * Remembers the blocked units once for each title that was sent. A unit that is blocked later may
+ * only be waiting for its move, and still needs an alert of its own if that move fails.
+ */
 function reportedSoFar(
   subject: AlertSubject | undefined,
   open: OngoingAlert | undefined,
