@@ -10,6 +10,7 @@ import {
   readFileSync,
   readdirSync,
   rmSync,
+  rmdirSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,6 +18,7 @@ import { basename, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { BusConnection } from '../dbus/connection.ts';
 import type { Environment } from '../files/locations.ts';
+import { unlessMissing } from '../programs/system-errors.ts';
 import {
   cgroupParents,
   makeCgroups,
@@ -139,7 +141,8 @@ function withdrawBootedMark(): void {
   const others = cgroupParents().flatMap((parent) => readdirSync(parent));
   if (others.some((name) => name.startsWith(namePrefix))) return;
   rmSync(bootedMarkIsOurs, { force: true });
-  if (readdirSync(bootedMark).length === 0) rmSync(bootedMark, { recursive: true, force: true });
+  // A test in another process may have removed the directory, or made it again.
+  unlessMissing(() => rmdirSync(bootedMark), 'ENOTEMPTY');
 }
 
 function isLeftover(name: string): boolean {
