@@ -77,11 +77,17 @@ export function isRecoveringFromUpdate(
   now: number,
 ): boolean {
   return [...snapshot.packageUpdates.values()].some((updates) => {
+    const { canary, rollback, begun } = updates;
     const isRecent = (at = -Infinity): boolean => Math.abs(now - at) < recoveryMs;
     if (unfinishedUndos(updates).some(({ machine }) => machine === id))
-      return isRecent(updates.canary?.failure?.at);
-    // The leader takes a minute to decide that a machine has become unreachable.
-    const isUpdating = updates.rollback === true && updates.begun.includes(id);
-    return isUpdating && isRecent(snapshot.maintenance.get(id)?.task?.since);
+      return isRecent(canary?.failure?.at);
+    if (rollback !== true || !begun.includes(id)) return false;
+    // The leader takes a minute to decide that a machine has become unreachable, and half a minute
+    // to decide that a service fails only on the new packages.
+    const faults = canary?.machine === id ? (canary.soak?.faults ?? []) : [];
+    return (
+      isRecent(snapshot.maintenance.get(id)?.task?.since) ||
+      faults.some(({ cause, since }) => cause === undefined && isRecent(since))
+    );
   });
 }

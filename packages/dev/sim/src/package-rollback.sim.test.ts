@@ -143,6 +143,37 @@ test('two followers that fail together take the update back, which then needs a 
   await untilSoaking();
 });
 
+describe('alerts about a canary with a crashing service', () => {
+  const isExcused = async (): Promise<boolean> =>
+    isRecoveringFromUpdate(await cluster.snapshot(), 'm1', cluster.clock.now());
+  const fault = async () =>
+    (await cluster.snapshot()).packageUpdates.get('default')?.canary?.soak?.faults?.[0];
+  const untilFault = (): Promise<void> => cluster.until(async () => (await fault()) !== undefined);
+
+  test('wait from the comparison with other instances until the rollback has ended', async () => {
+    await begin('2-crashing');
+    await untilSoaking();
+    expect(await isExcused()).toBe(false);
+    await untilFault();
+    await cluster.until(async () => !(await isExcused()));
+    expect(await undoStages()).toBe('done');
+  });
+
+  test('do not wait once the service has also crashed on the old packages', async () => {
+    await begin('2');
+    await untilSoaking();
+    cluster.alsoCrashes = () => true;
+    await cluster.until(async () => (await fault())?.cause === 'outage');
+    expect(await isExcused()).toBe(false);
+  });
+
+  test('do not wait without rollbacks', async () => {
+    await begin('2-crashing', 3, { rollback: false });
+    await untilFault();
+    expect(await isExcused()).toBe(false);
+  });
+});
+
 test('a machine that never returns is excused only for a while, and can be given up', async () => {
   await begin('2-offline');
   await cluster.until(() => cluster.installers.length === 1);
