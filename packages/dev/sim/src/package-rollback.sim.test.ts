@@ -167,6 +167,13 @@ describe('alerts about a canary with a crashing service', () => {
     expect(await isExcused()).toBe(false);
   });
 
+  test('do not wait forever if the comparison never ends', async () => {
+    await begin('2-crashing');
+    await untilFault();
+    const later = cluster.clock.now() + 21 * minuteMs;
+    expect(isRecoveringFromUpdate(await cluster.snapshot(), 'm1', later)).toBe(false);
+  });
+
   test('do not wait without rollbacks', async () => {
     await begin('2-crashing', 3, { rollback: false });
     await untilFault();
