@@ -15,8 +15,8 @@ import {
   sqliteService,
   untilRows,
   writeOnLaptop,
-} from './backed-up-applications.ts';
-import { Laptop } from './laptop.ts';
+} from '../setup/backed-up-applications.ts';
+import { Laptop } from '../setup/laptop.ts';
 import { followRunbook } from './runbook.ts';
 
 // The hosts lack muster. They have podman, because the lab prepares only such machines for containers.

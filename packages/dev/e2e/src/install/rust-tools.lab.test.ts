@@ -5,7 +5,7 @@
 import { Lab, untilText } from '@muster/lab/lab';
 import { sh } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { Laptop } from './laptop.ts';
+import { Laptop } from '../setup/laptop.ts';
 
 // Like Ubuntu 26.04, the host has the Rust coreutils, sudo-rs, and a mirror without Debian's etcd.
 // The tools come from Debian's next release, because those of Debian 13 are much older than Ubuntu's.

@@ -10,7 +10,7 @@ import { sh } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 import type { OsUpdatesBody } from '@muster/protocol';
 import { mirrorNextRelease } from '../packaging/debian-mirror.ts';
-import { Laptop } from './laptop.ts';
+import { Laptop } from '../setup/laptop.ts';
 
 // Three servers go from Debian 12 to 13 with Debian's real packages, while visitors use a shop.
 

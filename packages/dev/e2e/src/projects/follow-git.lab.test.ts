@@ -10,9 +10,9 @@ import { Lab, untilText } from '@muster/lab/lab';
 import { sh } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 import { StorageServer } from '../data/storage-server.ts';
-import { writeOnLaptop } from './backed-up-applications.ts';
-import { Laptop } from './laptop.ts';
-import { alertReceiver } from './production.ts';
+import { writeOnLaptop } from '../setup/backed-up-applications.ts';
+import { Laptop } from '../setup/laptop.ts';
+import { alertReceiver } from '../setup/production.ts';
 
 // Three servers follow a private repository with Express's starter application. m1 is the git host.
 

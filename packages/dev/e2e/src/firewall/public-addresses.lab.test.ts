@@ -6,8 +6,8 @@ import { writeFileSync } from 'node:fs';
 import { listeningPorts, portsOpenToOutsider } from '@muster/lab/fixtures/outsider';
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { secretsOnLink } from '../firewall/capture.ts';
-import { Laptop } from './laptop.ts';
+import { secretsOnLink } from './capture.ts';
+import { Laptop } from '../setup/laptop.ts';
 
 // The hosts have only addresses of a documentation range, which muster takes for public ones.
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { untilText } from '@muster/lab/lab';
 import { repository } from '@muster/lab/packages';
-import { patternOf } from '../install/page-commands.ts';
+import { patternOf } from './page-commands.ts';
 import { readRecordings } from '../manual/cli-page.ts';
 
 /** These commands only read, so they are repeated until the cluster shows what the page does. */

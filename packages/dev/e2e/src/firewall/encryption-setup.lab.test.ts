@@ -2,7 +2,7 @@
 // needs: root:bare-trixie sshd curl
 // suite: nightly
 import { Lab, untilText } from '@muster/lab/lab';
-import { Laptop } from './laptop.ts';
+import { Laptop } from '../setup/laptop.ts';
 
 jest.setTimeout(1_200_000);
 

@@ -12,8 +12,8 @@ import {
   sqliteService,
   untilRows,
   writeOnLaptop,
-} from './backed-up-applications.ts';
-import { Laptop } from './laptop.ts';
+} from '../setup/backed-up-applications.ts';
+import { Laptop } from '../setup/laptop.ts';
 
 // This file has one server and SFTP, and restore-three.lab.test.ts has three servers and S3.
 

@@ -4,7 +4,7 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Lab, untilText } from '@muster/lab/lab';
 import { sequenceIn } from '@muster/lab/testing/sequence';
-import { Production } from './production.ts';
+import { Production } from '../setup/production.ts';
 
 jest.setTimeout(1_200_000);
 
