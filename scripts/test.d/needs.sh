@@ -79,6 +79,7 @@ provide() {
     root:*) scripts/lab --name "test-$$" prepare "${1#*:}" ;;
     packaged-etcd) scripts/package --etcd >/dev/null ;;
     deb) scripts/lab --name "test-$$" package >/dev/null ;;
+    commit:*) scripts/build-release "${1#*:}" >/dev/null ;;
     release:*) scripts/build-release --deb "${1#*:}" >/dev/null ;;
   esac
 }

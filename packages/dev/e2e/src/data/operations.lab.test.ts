@@ -1,6 +1,6 @@
 // suite: nightly
 // lab: 200 s
-// needs: root:podman release:58d4c967
+// needs: root:podman commit:58d4c967
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
