@@ -49,7 +49,10 @@ const otherTexts: Exceptions = {
 /** These know no wording, work with the text of any version, and only arrange what is shown. */
 const forDisplay: Exceptions = {
   'data/operations/step-runner.ts': [1, "indents the lines of a step's error output"],
-  'cli/units/verify-unit.ts': [3, "finds the line of a message by the file's own option names"],
+  'cli/output/line-of-message.ts': [
+    3,
+    "finds the line of a message by the file's own option names",
+  ],
   'core/status/unit-problems.ts': [1, 'shows problems as one if only their units differ'],
   'core/text/group-reasons.ts': [1, 'shows texts as one if only their numbers differ'],
   'updates/apt/apt-errors.ts': [3, 'shortens the logs of apt and dpkg, which have no codes'],

@@ -3,6 +3,9 @@ import type { RestoreStatusBody } from '@muster/protocol';
 import { pollOperationOrThrow } from './poll-operation.ts';
 import type { WaitContext } from './poll-operation.ts';
 
+export const restoreHoldNotice =
+  'The cluster was restored, so this takes effect with "musterctl accept".';
+
 export function isRestoreOnHold({ restore }: RestoreStatusBody): boolean {
   return restore !== null && restore.hold !== 'over';
 }

@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { printUnkeptVolumeWarnings } from '../units/notices.ts';
+import { printUnkeptVolumeWarnings } from '../output/volume-warnings.ts';
 import { droppedRequestsWarning } from './apply-project.ts';
 import { projectRequestFlags } from './project-options.ts';
 

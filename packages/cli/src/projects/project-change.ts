@@ -24,7 +24,7 @@ import { assertProtectedLikeProduction } from '../environments/check-cluster.ts'
 import { findEnvironmentProblems } from '../environments/environment-problems.ts';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import type { FileSourceOptions } from '../files/source-reader.ts';
-import { findLineOfMessage } from '../units/verify-unit.ts';
+import { findLineOfMessage } from '../output/line-of-message.ts';
 import { unknownLocation } from './located-plan.ts';
 import type { SourceLineMapper } from './located-plan.ts';
 import { diffOptionValues } from './option-lines.ts';

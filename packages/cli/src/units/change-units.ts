@@ -20,14 +20,12 @@ import {
   printUnitWarnings,
   rollingWaitField,
 } from './notices.ts';
+import { restoreHoldNotice } from '../progress/wait-for-hold.ts';
 import { unitsOfThisProcess } from './own-units.ts';
 import { fetchUnitsIncludingKept, selectUnits } from './select-units.ts';
 import type { SelectableUnit } from './select-units.ts';
 import { allInstancesHint } from './template-hint.ts';
 import { waitForUnits } from './wait-for-units.ts';
-
-export const restoreHoldNotice =
-  'The cluster was restored, so this takes effect with "musterctl accept".';
 
 /** The request for one unit, without its name. */
 type UnitChange = Omit<UnitWriteRequest, 'name'>;

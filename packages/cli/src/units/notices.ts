@@ -1,14 +1,7 @@
-import type { ApiClient } from '@muster/client';
 import { escapeControls, templateOrName } from '@muster/core';
-import type {
-  FailedChangeBody,
-  StickyPinsBody,
-  UnitWriteRequest,
-  UnitWriteResultBody,
-} from '@muster/protocol';
+import type { FailedChangeBody, StickyPinsBody, UnitWriteResultBody } from '@muster/protocol';
 import type { CommandContext } from '../connection/context.ts';
 import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
-import type { Terminal } from '../output/terminal.ts';
 
 interface ChangedUnit {
   readonly name: string;
@@ -121,20 +114,5 @@ export function printLeftoverDataNotice(
     const list = foldInstanceNames(group.map(({ unit }) => unit)).join(', ');
     const note = `note: any data of ${list} stay on ${hostname ?? machine}, and a unit of the same name returns to them`;
     terminal.printError(escapeControls(note));
-  }
-}
-
-/** Warns of started containers that will lose data at their stop, which only their image shows. */
-export async function printUnkeptVolumeWarnings(
-  terminal: Pick<Terminal, 'printError'>,
-  client: Pick<ApiClient, 'problems'>,
-  units: readonly Pick<UnitWriteRequest, 'name' | 'file'>[],
-): Promise<void> {
-  if (!units.some(({ file }) => file?.includes('[Container]'))) return;
-  // The units are up, so a failed read must not fail the command.
-  const problems = await client.problems().catch(() => null);
-  for (const { code, title, remedy, units: affected } of problems?.causes ?? []) {
-    if (code === 'volume-not-kept' && units.some(({ name }) => affected.includes(name)))
-      terminal.printError(escapeControls(`warning: ${title}. ${remedy}`));
   }
 }

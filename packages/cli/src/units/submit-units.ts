@@ -33,7 +33,6 @@ import {
   printFailedChangeNotice,
   printManualChangeNotice,
   printUnitWarnings,
-  printUnkeptVolumeWarnings,
   rollingWaitField,
 } from './notices.ts';
 import { readUnitFile } from './read-unit-file.ts';
@@ -41,7 +40,8 @@ import { fetchUnitsForArguments, matchUnits } from './select-units.ts';
 import { instanceNeededHint } from './template-hint.ts';
 import { addTemplatesOfInstances, findUnitSources, ignoredDropInWarnings } from './unit-sources.ts';
 import type { UnitArgumentSource } from './unit-sources.ts';
-import { findLineOfMessage } from './verify-unit.ts';
+import { findLineOfMessage } from '../output/line-of-message.ts';
+import { printUnkeptVolumeWarnings } from '../output/volume-warnings.ts';
 import { waitForUnits } from './wait-for-units.ts';
 
 export interface LoadOrStartOptions extends UnitWaitOptions {

@@ -1,5 +1,6 @@
 import { optionsWithLineNumbers } from '@muster/core';
-import { findLineOfMessage, verifyUnit } from './verify-unit.ts';
+import { findLineOfMessage } from '../output/line-of-message.ts';
+import { verifyUnit } from './verify-unit.ts';
 import type { LintFinding } from './verify-unit.ts';
 
 const error = (line: number | null, message: string): LintFinding => ({

@@ -10,7 +10,8 @@ import {
   UnitFileSyntaxError,
   unknownOptionWarnings,
 } from '@muster/core';
-import type { CompanionUnit, SystemdFinding, UnitOption } from '@muster/core';
+import type { CompanionUnit, SystemdFinding } from '@muster/core';
+import { findLineOfMessage } from '../output/line-of-message.ts';
 
 /** An error or a warning about a unit file. */
 export interface LintFinding {
@@ -33,8 +34,6 @@ interface KnownOthers {
   readonly placementWarnings?: readonly string[] | undefined;
   readonly findUnit?: (name: string) => CompanionUnit | null;
 }
-
-type Located = UnitOption & { readonly line: number };
 
 /**
  * Checks a unit file like the API does before it stores one. An unknown option of `[X-Fleet]` is an
@@ -81,34 +80,6 @@ export function verifyUnit(name: string, text: string, others: KnownOthers = {})
     if (!(thrown instanceof UnitFileSyntaxError)) throw thrown;
     return [...nameErrors, errorFinding(thrown.line, thrown.reason)];
   }
-}
-
-/**
- * Finds the line that a message is about: the line that the message begins with, the first option
- * that it names, or else the first line of a section that it names. If the message has a word
- * after `=`, an option with that word in its value is preferred.
- */
-export function findLineOfMessage(message: string, options: readonly Located[]): number | null {
-  // Prefer the longest quoted value, because a drop-in's value may extend an earlier one.
-  const quoted = options
-    .filter(({ name, value }) => message.startsWith(`${name}=${value} `))
-    .sort((a, b) => a.value.length - b.value.length)
-    .at(-1);
-  if (quoted !== undefined) return quoted.line;
-  const sections = [...message.matchAll(/\[([^\]]+)\]/g)].map(([, name]) => name);
-  for (const [, word, value] of message.matchAll(/([A-Za-z][A-Za-z0-9-]*)(?:=([^\s",]+))?/g)) {
-    const sameName = options.filter((option) => option.name === word);
-    const sameValue = sameName.filter(
-      (option) => value !== undefined && option.value.split(/[\s",]+/).includes(value),
-    );
-    const matching = sameValue.length > 0 ? sameValue : sameName;
-    const found =
-      matching.find(({ section }) => sections.includes(section)) ??
-      matching.find(({ section }) => section === 'X-Fleet') ??
-      matching[0];
-    if (found !== undefined) return found.line;
-  }
-  return options.find(({ section }) => sections.includes(section))?.line ?? null;
 }
 
 export function errorFinding(line: number | null, message: string): LintFinding {

@@ -6,7 +6,7 @@ import { FailureLogCache } from '../projects/failure-logs.ts';
 import { addFileLocations, nullLineMapper } from '../projects/located-plan.ts';
 import { withFileChanges } from '../projects/plan-files.ts';
 import { planLines, planWarningLines } from '../projects/plan-lines.ts';
-import { restoreHoldNotice } from '../units/change-units.ts';
+import { restoreHoldNotice } from '../progress/wait-for-hold.ts';
 import { asPlainObject } from './allowed-calls.ts';
 import { compareRevisions } from './compare-revisions.ts';
 import { httpError } from './guards.ts';

@@ -17,10 +17,10 @@ import { printNextSyncNotes } from '../../projects/follow-notes.ts';
 import { nullLineMapper } from '../../projects/located-plan.ts';
 import {
   resolveUnitArguments,
-  restoreHoldNotice,
   splitWaitedAndTriggered,
   throwOnConflicts,
 } from '../../units/change-units.ts';
+import { restoreHoldNotice } from '../../progress/wait-for-hold.ts';
 import { printLeftoverDataNotice, printManualChangeNotice } from '../../units/notices.ts';
 import type { SelectableUnit } from '../../units/select-units.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
