@@ -4,7 +4,7 @@ import path from 'node:path';
 import { brotliCompressSync } from 'node:zlib';
 import { build } from 'esbuild';
 
-const source = path.resolve(import.meta.dirname, '../../packages/web/src');
+const source = path.resolve(import.meta.dirname, '../../packages/musterctl/web/src');
 const types = {
   '.html': 'text/html',
   '.js': 'text/javascript',

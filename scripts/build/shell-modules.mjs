@@ -5,9 +5,9 @@ import path from 'node:path';
 
 const packages = path.resolve(import.meta.dirname, '../../packages');
 
-const directories = [packages, path.join(packages, 'dev')].flatMap((parent) =>
-  readdirSync(parent).map((name) => path.join(parent, name)),
-);
+const directories = ['.', 'musterctl', 'dev']
+  .map((group) => path.join(packages, group))
+  .flatMap((parent) => readdirSync(parent).map((name) => path.join(parent, name)));
 
 for (const directory of directories) {
   const src = path.join(directory, 'src');

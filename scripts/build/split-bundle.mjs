@@ -178,10 +178,11 @@ const onlyUsedOfIndex = {
     const packages = path.resolve(import.meta.dirname, '../../packages');
     const filter =
       /^@muster\/(core|core\/files|core\/recovery|project-files|protocol|trust|client)$/;
-    const indexOf = (name) =>
-      name.startsWith('@muster/core/')
-        ? path.join(packages, `core/src/${path.basename(name)}-index.ts`)
-        : path.join(packages, path.basename(name), 'src/index.ts');
+    const indexOf = (name) => {
+      const last = path.basename(name);
+      if (name.startsWith('@muster/core/')) return path.join(packages, `core/src/${last}-index.ts`);
+      return path.join(packages, last === 'project-files' ? 'musterctl' : '', last, 'src/index.ts');
+    };
     bundle.onResolve({ filter }, ({ path: name, importer }) => ({
       path: `${name} for ${path.relative(packages, importer)}`,
       namespace: 'index',

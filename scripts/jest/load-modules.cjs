@@ -8,8 +8,9 @@ const packages = path.resolve(__dirname, '../../packages');
 const parameters = ['exports', 'require', 'module', '__filename', '__dirname'];
 
 function directoryOf(packageName) {
-  const dev = path.join(packages, 'dev', packageName);
-  return fs.existsSync(dev) ? dev : path.join(packages, packageName);
+  return ['dev', 'musterctl', '.']
+    .map((group) => path.join(packages, group, packageName))
+    .find((directory) => fs.existsSync(path.join(directory, 'package.json')));
 }
 
 /** Returns the TypeScript file that an import names, or null if it names a library. */

@@ -2,11 +2,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import type { Option } from 'commander';
-import { createCommandContext } from '../../packages/cli/src/connection/create-context.ts';
-import { verbHelp, verbPath } from '../../packages/cli/src/help/help.ts';
-import { FieldsOption } from '../../packages/cli/src/lists/list.ts';
-import { openTerminal } from '../../packages/cli/src/output/terminal.ts';
-import { defineProgram } from '../../packages/cli/src/program.ts';
+import { createCommandContext } from '../../packages/musterctl/cli/src/connection/create-context.ts';
+import { verbHelp, verbPath } from '../../packages/musterctl/cli/src/help/help.ts';
+import { FieldsOption } from '../../packages/musterctl/cli/src/lists/list.ts';
+import { openTerminal } from '../../packages/musterctl/cli/src/output/terminal.ts';
+import { defineProgram } from '../../packages/musterctl/cli/src/program.ts';
 import { usageText } from '../../packages/daemon/src/command-line.ts';
 
 /** Has a note for each page, and notes for verbs such as `rollout-undo.md`. */

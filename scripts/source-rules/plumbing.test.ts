@@ -2,7 +2,10 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { allPackages, filesWith, packages, productSources } from './sources.ts';
 
-const musterd = productSources.filter(({ packageName }) => !['cli', 'web'].includes(packageName));
+const ofMusterctl = allPackages
+  .filter(({ directory }) => directory.startsWith(join(packages, 'musterctl')))
+  .map(({ name }) => name);
+const musterd = productSources.filter(({ packageName }) => !ofMusterctl.includes(packageName));
 
 // With Node 20 it leaks memory, and loses a source from AbortSignal.timeout at a garbage collection.
 test('musterd uses linkSignals, not AbortSignal.any', () => {

@@ -18,6 +18,7 @@ function packagesIn(parent: string, isShipped: boolean): Package[] {
 
 export const allPackages: readonly Package[] = [
   ...packagesIn(packages, true),
+  ...packagesIn(join(packages, 'musterctl'), true),
   ...packagesIn(join(packages, 'dev'), false),
 ];
 

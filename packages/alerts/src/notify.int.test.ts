@@ -10,7 +10,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { issueTemporaryRootCertificate } from '@muster/trust';
-import { builtPrograms } from '../../cli/src/testing/built-programs.ts';
+import { builtPrograms } from '../../musterctl/cli/src/testing/built-programs.ts';
 import { startEtcd } from '../../registry/src/testing/etcd.ts';
 import type { TestEtcd } from '../../registry/src/testing/etcd.ts';
 import { TestDaemon } from '../../daemon/src/testing/test-daemon.ts';

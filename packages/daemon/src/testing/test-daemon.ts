@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
-import { builtPrograms } from '../../../cli/src/testing/built-programs.ts';
+import { builtPrograms } from '../../../musterctl/cli/src/testing/built-programs.ts';
 import type { Environment } from '../../../host/src/config/config-sources.ts';
 
 const timeoutMs = 15_000;

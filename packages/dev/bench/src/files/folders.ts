@@ -6,7 +6,7 @@ const filesPerFolder = 7.5;
 
 /** Returns muster's own sources. gzip shrinks them about as much as it does npm packages. */
 function programText(): Buffer {
-  const paths = ['core', 'agent', 'api', 'cli', 'scheduler'].flatMap((name) =>
+  const paths = ['core', 'agent', 'api', 'musterctl/cli', 'scheduler'].flatMap((name) =>
     readdirSync(`packages/${name}/src`, { recursive: true, encoding: 'utf8' })
       .filter((path) => path.endsWith('.ts'))
       .map((path) => `packages/${name}/src/${path}`),

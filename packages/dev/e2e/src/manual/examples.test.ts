@@ -2,10 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Command } from 'commander';
 import { checkUnitFile, parseUnitFile, unknownOptionWarnings } from '@muster/core';
-import { verbSynonyms } from '../../../../cli/src/args/habits.ts';
-import { createCommandContext } from '../../../../cli/src/connection/create-context.ts';
-import { openTerminal } from '../../../../cli/src/output/terminal.ts';
-import { defineProgram } from '../../../../cli/src/program.ts';
+import { verbSynonyms } from '../../../../musterctl/cli/src/args/habits.ts';
+import { createCommandContext } from '../../../../musterctl/cli/src/connection/create-context.ts';
+import { openTerminal } from '../../../../musterctl/cli/src/output/terminal.ts';
+import { defineProgram } from '../../../../musterctl/cli/src/program.ts';
 
 const repository = path.resolve(__dirname, '../../../../..');
 const read = (file: string): string => readFileSync(path.join(repository, file), 'utf8');

@@ -82,7 +82,9 @@ test('every path in a page for developers exists', () => {
  * capitals, such as `VERB.ts`, is a placeholder.
  */
 function pathsIn(page: string): string[] {
-  const found = textOf(page).matchAll(/`((?:packages|docs|scripts|units|[\w-]+\/src)\/[^`\s]+)/g);
+  const found = textOf(page).matchAll(
+    /`((?:packages|docs|scripts|units|musterctl|[\w-]+\/src)\/[^`\s]+)/g,
+  );
   return [...found].map(([, name = '']) => name).filter((name) => !/\/[A-Z]+\.ts$/.test(name));
 }
 

@@ -82,7 +82,7 @@ test('every relative link of the shipped manual leads to a shipped file', () => 
 
 test('every page that a message or a unit file names is shipped', async () => {
   const named = await sh(
-    `grep -rhoE --include='*.ts' "manualPage\\('[^']+" packages/*/src | cut -d "'" -f 2
+    `grep -rhoE --include='*.ts' "manualPage\\('[^']+" packages/*/src packages/musterctl/*/src | cut -d "'" -f 2
     grep -rhoE 'docs/[a-z/-]+\\.md' units packaging`,
   );
   const pages = named.split('\n');

@@ -1,0 +1,57 @@
+import { firstId, TrustedCluster } from '../../../../../api/src/testing/trusted-cluster.ts';
+import { CliCluster } from '../../testing/cli-cluster.ts';
+
+let cli: CliCluster;
+let cluster: TrustedCluster;
+beforeEach(async () => {
+  cli = await CliCluster.open();
+  cluster = await TrustedCluster.open();
+});
+afterEach(() => Promise.all([cli.close(), cluster.close()]));
+
+const run = (line: string) =>
+  cli.run('musterctl', line.split(' '), {
+    HOME: cli.dir,
+    MUSTER_ENDPOINT: `unix:${cluster.first.socket}`,
+  });
+
+test('limits are set, listed, named in a plan, and removed after the deployers', async () => {
+  expect(
+    await run('limits set shop --memory 8GB --cpus 0.5 --units 20 --ports 8000-8099,5432'),
+  ).toEqual({
+    status: 0,
+    out: 'Project shop is confined. Its names begin with shop-.\n',
+    err: '',
+  });
+  cluster.placed.addMachine(firstId, '127.0.0.1', {
+    hostname: 'old',
+    lacksPortFilter: true,
+  });
+  const { out, err } = await run('limits');
+  expect(out).toMatch(/^shop +0\/8G +0\/0\.5 +0\/20 +5432,8000-8099 +any$/m);
+  expect(err).toContain('ignores SocketBindDeny= on old');
+  cli.unitFile('shop-a.service', '# web\n\n[Service]\nUser=root\nExecStart=/bin/true\n');
+  expect((await run(`plan --project shop ${cli.dir}`)).err).toContain(
+    'shop-a.service:4: User=root is not allowed',
+  );
+  await cluster.root.createToken({ role: 'deployer', name: 'ci', project: 'shop' });
+  const refused = await run('limits remove shop');
+  expect(refused.err).toContain('has deployers');
+  await run(/"musterctl (.+)"/.exec(refused.err)?.[1] ?? '');
+  expect((await run('limits remove shop')).out).toContain('has no limits any more');
+}, 120_000);
+
+test('--connect takes ports, none or any, and names the machines that cannot enforce it', async () => {
+  const isolationProblem = 'nft is missing';
+  cluster.placed.addMachine(firstId, '127.0.0.1', { hostname: 'bare', isolationProblem });
+  const shown = async () => (await run('limits --no-legend --fields connect')).out.trim();
+  const { err } = await run('limits set shop --memory 1G --cpus 1 --units 2 --connect 81,80');
+  expect(err).toMatch(/^warning: shop gets no units on bare: .* nft is missing\n$/);
+  expect(await shown()).toBe('80-81');
+  for (const word of ['none', 'any']) {
+    await run(`limits set shop --connect ${word}`);
+    expect(await shown()).toBe(word);
+  }
+  for (const wrong of ['', '80,none', 'none --connect 80', '70000'])
+    expect(await run(`limits set shop --connect=${wrong}`)).toMatchObject({ status: 2 });
+}, 120_000);

@@ -1,0 +1,174 @@
+import { CommandFailedError } from '../args/errors.ts';
+
+/** Set by the build: the result of `readTemplates` in scripts/build/read-templates.mjs. */
+declare const MUSTER_TEMPLATES: string | undefined;
+
+/** Each stack is a folder of packages/musterctl/cli/templates. */
+export const stackNames = ['static', 'node', 'nextjs', 'django', 'php', 'binary', 'container'];
+
+/** Each database is a folder of packages/musterctl/cli/templates/parts. */
+export const databaseNames = ['postgres', 'redis'] as const;
+export type DatabaseName = (typeof databaseNames)[number];
+const unitSuffixes: Record<DatabaseName, string> = { postgres: 'db', redis: 'redis' };
+
+/** The stacks that a machine can build, each with the folders in parts that have its scripts. */
+export const buildParts: Readonly<Record<string, readonly string[]>> = {
+  node: ['node-build'],
+  nextjs: ['node-build', 'nextjs-build'],
+  django: ['python-build'],
+};
+
+/** The Debian packages of stacks and databases. Others need none, or explain theirs in a note. */
+const debianPackages: Readonly<Record<string, string>> = {
+  static: 'caddy',
+  node: 'nodejs',
+  nextjs: 'nodejs',
+  php: 'php-fpm,caddy',
+  container: 'podman,catatonit',
+  libatomic: 'libatomic1',
+  'python-build': 'python3-venv',
+  postgres: 'postgresql',
+  redis: 'redis-server',
+};
+
+/**
+ * A template has `{{name}}` for a value. The lines from `{{#name}}` to `{{/name}}` are kept only if
+ * the value is set, and those after `{{^name}}` only if it is not. Such sections can be nested.
+ */
+export type TemplateValues = Readonly<Record<string, string | boolean | undefined>>;
+
+interface TemplateRequest {
+  readonly stack: string;
+  readonly project: string;
+  readonly host: string;
+  readonly databases: readonly DatabaseName[];
+  /** `migrate` adds the job with that command, and `sticky` makes the web server a single unit. */
+  readonly values: TemplateValues;
+  /** The `ExecStart=` of each worker. */
+  readonly workers: readonly string[];
+}
+
+export interface StackTemplate {
+  /** The files of the folder `units`, by their paths from the application's folder. */
+  readonly units: ReadonlyMap<string, string>;
+  /** The text of `.musterignore`, for a stack that sends the application's whole folder. */
+  readonly ignore: string | undefined;
+  /** The steps that the user has to take before the first deploy, one on each line. */
+  readonly notes: string;
+  /** The Debian packages for `setup --install`. */
+  readonly packages: readonly string[];
+}
+
+/** Returns the files of a stack, its databases, its migration and its workers. */
+export function fillStackTemplate(request: TemplateRequest): StackTemplate {
+  const values: TemplateValues = { ...request.values, ...connectionValues(request) };
+  const scripts = values['build'] ? (buildParts[request.stack] ?? []) : [];
+  const parts = [...scripts, ...request.databases];
+  const folders = [request.stack, ...parts.map((name) => `parts/${name}`)];
+  const files = folders.flatMap((folder) => fillFolder(folder, { ...request, values }));
+
+  // The migration and the workers run among the web server's files, and with its variables.
+  const [, web = ''] = files.find(([path]) => /-web@?\.\w+$/.test(path)) ?? [];
+  const shared = {
+    ...values,
+    environment: web.match(/^(?:Environment\w*|LoadCredential|CacheDirectory)=.*/gm)?.join('\n'),
+    container: web.match(/^(?:Image|PodmanArgs)=.*/gm)?.join('\n'),
+    files: [values['jobFiles'] ?? web.match(/^Files=.*/m)?.[0], values['runtime']]
+      .filter(Boolean)
+      .join('\n'),
+    django: request.stack === 'django',
+  };
+  if (values['migrate'])
+    files.push(...fillFolder(partFolder(request, 'migrate'), { ...request, values: shared }));
+  files.push(...fillWorkers({ ...request, values: shared }));
+
+  return {
+    units: new Map(files.filter(([path]) => path.startsWith('units/'))),
+    ignore: new Map(files).get('.musterignore') || undefined,
+    notes: files.flatMap(([path, text]) => (path === 'NOTES.txt' ? text : [])).join(''),
+    packages: [runtimeOf(request), ...parts].flatMap(
+      (name) => debianPackages[name]?.split(',') ?? [],
+    ),
+  };
+}
+
+function partFolder({ stack }: TemplateRequest, part: 'migrate' | 'worker'): string {
+  return stack === 'container' ? `parts/container-${part}` : `parts/${part}`;
+}
+
+/** Returns the key in `debianPackages` of what the stack's runtime needs. */
+function runtimeOf({ stack, values }: TemplateRequest): string {
+  if (!values['runtime']) return stack;
+  return values['needsLibatomic'] ? 'libatomic' : 'pinned';
+}
+
+/** The first worker is called PROJECT-worker, and the second PROJECT-worker-2. */
+function fillWorkers(request: TemplateRequest): [path: string, text: string][] {
+  return request.workers.flatMap((command, index) => {
+    const files = fillFolder(partFolder(request, 'worker'), {
+      ...request,
+      values: { ...request.values, command },
+    });
+    const suffix = index === 0 ? '' : `-${index + 1}`;
+    return files.map(([path, text]): [string, string] => [
+      path.replace(/(?=\.\w+$)/, suffix),
+      text,
+    ]);
+  });
+}
+
+/** Returns the values that connect the application with its variables, databases and migration. */
+function connectionValues({ project, databases, values }: TemplateRequest): TemplateValues {
+  const stems = databases.map((name) => `${project}-${unitSuffixes[name]}`);
+  const servers = stems.map((stem) => `${stem}.service`);
+  return {
+    ...Object.fromEntries(databases.map((name) => [name, true])),
+    servers: servers.join(' '),
+    after: [...servers, ...(values['migrate'] ? [`${project}-migrate.service`] : [])].join(' '),
+    // The later file wins, so no imported variable replaces the URL of a database.
+    variables: [
+      `# "musterctl env set ${project} NAME" and "musterctl env import ${project} .env" write this file.`,
+      `EnvironmentFile=-/run/credstore/${project}-env`,
+      ...stems.map((stem) => `EnvironmentFile=/run/credstore/${stem}-url`),
+    ].join('\n'),
+  };
+}
+
+export function templateFileMode(text: string): number {
+  return text.startsWith('#!') ? 0o777 : 0o666;
+}
+
+/** Returns the files as they are built in. Their paths begin with the folder. */
+export function readTemplateFolder(folder: string): [path: string, text: string][] {
+  if (typeof MUSTER_TEMPLATES === 'undefined')
+    throw new CommandFailedError('this musterctl was built without templates; use npm run build');
+  const all: [path: string, text: string][] = JSON.parse(MUSTER_TEMPLATES);
+  return all.filter(([path]) => path.startsWith(`${folder}/`));
+}
+
+function fillFolder(folder: string, request: TemplateRequest): [path: string, text: string][] {
+  return readTemplateFolder(folder).map(([path, text]) => {
+    const name = fillTemplateText(path.slice(folder.length + 1), request);
+    return [
+      request.values['sticky'] ? name.replace('@', '') : name,
+      fillTemplateText(text, request),
+    ];
+  });
+}
+
+/** The values are inserted last, so that nothing in a user's command is replaced. */
+export function fillTemplateText(
+  text: string,
+  { project, host, values }: Pick<TemplateRequest, 'project' | 'host' | 'values'>,
+): string {
+  return keepSections(text, values)
+    .replace(/my-app(\.example\.com)?/g, (_, domain?: string) => (domain ? host : project))
+    .replace(/\{\{(\w+)\}\}/g, (_, name: string) => String(values[name]));
+}
+
+function keepSections(text: string, values: TemplateValues): string {
+  const section = /^\{\{([#^])(\w+)\}\}\n(.*?)^\{\{\/\2\}\}\n/gms;
+  return text.replace(section, (_, sign: string, name: string, lines: string) =>
+    Boolean(values[name]) === (sign === '#') ? keepSections(lines, values) : '',
+  );
+}
