@@ -2,10 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { Command } from 'commander';
 import type { Option } from 'commander';
-import { createCommandContext } from '../../packages/musterctl/cli/src/connection/create-context.ts';
+import { createCommandContext } from '../../packages/musterctl/cli-base/src/connection/create-context.ts';
 import { verbHelp, verbPath } from '../../packages/musterctl/cli/src/help/help.ts';
 import { FieldsOption } from '../../packages/musterctl/cli/src/lists/list.ts';
-import { openTerminal } from '../../packages/musterctl/cli/src/output/terminal.ts';
+import { openTerminal } from '../../packages/musterctl/cli-base/src/output/terminal.ts';
 import { defineProgram } from '../../packages/musterctl/cli/src/program.ts';
 import { usageText } from '../../packages/daemon/src/command-line.ts';
 

@@ -75,10 +75,14 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
     libraries: 'yaml',
     forbiddenBuiltins: 'net http* tty readline*',
   },
+  'cli-base': {
+    packages: `${core} client project-files protocol trust`,
+    libraries: 'commander yaml',
+  },
   cli: {
-    packages: `${core} client cluster-backup data files project-files project-files/read-compose
-      protocol systemd/analyze trust`,
-    libraries: 'commander diff ignore tar/* yaml',
+    packages: `${core} cli-base/* client cluster-backup data files project-files
+      project-files/read-compose protocol systemd/analyze trust`,
+    libraries: 'commander diff ignore tar/*',
   },
   web: {
     packages: 'core core/browser protocol',

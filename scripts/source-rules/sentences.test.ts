@@ -11,8 +11,11 @@ const fallback: Exceptions = {
 const otherTexts: Exceptions = {
   'project-files/disk/file-problem.ts': [1, "Node's errors"],
   'cli/commands/units/status.ts': [1, "systemctl's output"],
-  'cli/progress/invocation-log.ts': [1, 'the output of Node.js after a crash'],
-  'cli/connection/ssh-stream.ts': [4, 'the error output of ssh and of the command that it runs'],
+  'cli-base/progress/invocation-log.ts': [1, 'the output of Node.js after a crash'],
+  'cli-base/connection/ssh-stream.ts': [
+    4,
+    'the error output of ssh and of the command that it runs',
+  ],
   'project-files/directory/read-text.ts': [1, 'a pointer file of Git LFS'],
   'cli/setup/host-steps.ts': [1, 'a command line of ufw'],
   'cli/setup/ufw.ts': [1, 'a command line of ufw'],
@@ -49,7 +52,7 @@ const otherTexts: Exceptions = {
 /** These know no wording, work with the text of any version, and only arrange what is shown. */
 const forDisplay: Exceptions = {
   'data/operations/step-runner.ts': [1, "indents the lines of a step's error output"],
-  'cli/output/line-of-message.ts': [
+  'cli-base/output/line-of-message.ts': [
     3,
     "finds the line of a message by the file's own option names",
   ],

@@ -8,13 +8,13 @@ import {
   NothingToDoError,
   CommandFailedError,
   UsageError,
-} from './args/errors.ts';
-import { normalizeArguments } from './args/normalize-arguments.ts';
-import { programNameOf } from './args/program-name.ts';
-import type { ProgramName } from './args/program-name.ts';
-import { createCommandContext } from './connection/create-context.ts';
-import { openTerminal } from './output/terminal.ts';
-import type { Terminal } from './output/terminal.ts';
+} from '@muster/cli-base/args/errors';
+import { normalizeArguments } from '@muster/cli-base/args/normalize-arguments';
+import { programNameOf } from '@muster/cli-base/args/program-name';
+import type { ProgramName } from '@muster/cli-base/args/program-name';
+import { createCommandContext } from '@muster/cli-base/connection/create-context';
+import { openTerminal } from '@muster/cli-base/output/terminal';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import { defineProgram } from './program.ts';
 
 /** These verbs change nothing, and may print without end. */

@@ -1,11 +1,11 @@
 import { Command, Option } from 'commander';
-import { verbSynonyms } from './args/habits.ts';
-import { parseProjectName, parseSeconds } from './args/option-values.ts';
-import { versionLine } from './args/program-name.ts';
-import { unknownVerbError } from './args/unknown-verb.ts';
-import type { CommandContext } from './connection/context.ts';
-import { defaultEndpoints } from './connection/endpoint-option.ts';
-import { addSshOptions } from './connection/ssh-arguments.ts';
+import { verbSynonyms } from '@muster/cli-base/args/habits';
+import { parseProjectName, parseSeconds } from '@muster/cli-base/args/option-values';
+import { versionLine } from '@muster/cli-base/args/program-name';
+import { unknownVerbError } from '@muster/cli-base/args/unknown-verb';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { defaultEndpoints } from '@muster/cli-base/connection/endpoint-option';
+import { addSshOptions } from '@muster/cli-base/connection/ssh-arguments';
 import { resolveDottedNames } from './units/dotted-names.ts';
 import { verbs } from './verbs.ts';
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import type { CommandContext } from './connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 type DefineVerb = (verb: Command, context: CommandContext) => void;
 

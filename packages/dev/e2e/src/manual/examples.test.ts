@@ -2,9 +2,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Command } from 'commander';
 import { checkUnitFile, parseUnitFile, unknownOptionWarnings } from '@muster/core';
-import { verbSynonyms } from '../../../../musterctl/cli/src/args/habits.ts';
-import { createCommandContext } from '../../../../musterctl/cli/src/connection/create-context.ts';
-import { openTerminal } from '../../../../musterctl/cli/src/output/terminal.ts';
+import { verbSynonyms } from '../../../../musterctl/cli-base/src/args/habits.ts';
+import { createCommandContext } from '../../../../musterctl/cli-base/src/connection/create-context.ts';
+import { openTerminal } from '../../../../musterctl/cli-base/src/output/terminal.ts';
 import { defineProgram } from '../../../../musterctl/cli/src/program.ts';
 
 const repository = path.resolve(__dirname, '../../../../..');

@@ -7,8 +7,8 @@ import {
   parseResticEnv,
   resticLocationOf,
 } from '@muster/core/recovery';
-import { UsageError } from '../args/errors.ts';
-import { readSecret } from '../args/read-secret.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { readSecret } from '@muster/cli-base/args/read-secret';
 
 export interface ResticEnv {
   /** Quoted assignments that refer to no file of this computer. They contain secrets. */

@@ -7,11 +7,11 @@ import type { CheckedBackup } from '@muster/cluster-backup';
 import { UnreachableError } from '@muster/client';
 import { escapeControls, formatBytes, InvalidInputError, pluralize, succeeds } from '@muster/core';
 import { describeFsError } from '@muster/project-files';
-import { exitStatus, CommandFailedError, UsageError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { exitStatus, CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { TransferProgress } from '../files/transfer-progress.ts';
-import { foldInstanceNames } from '../output/fold-names.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { foldInstanceNames } from '@muster/cli-base/output/fold-names';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 
 export interface BackupOptions {
   readonly recipient?: readonly string[];

@@ -1,7 +1,7 @@
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { selectVariables } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 /** The variables of `musterctl env` as they concern a build. musterctl never sees their values. */
 export interface BuildVariables {

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import { formatBytes } from '@muster/core';
 import type { MachineBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { findOlderMachine } from './build-release.ts';
 import type { BuilderSpec } from './run-builder.ts';
 

@@ -11,9 +11,9 @@ import {
 import type { BuilderSettings } from '@muster/core/confinement';
 import { fileSourceName, sourcesForArchitecture, sourcesWithDigests } from '@muster/core/files';
 import type { BuildLimitsBody, MachineBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import { withHostNames } from '../output/machine-label.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { withHostNames } from '@muster/cli-base/output/machine-label';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import { TransferProgress } from '../files/transfer-progress.ts';
 import { BuilderChannel } from './builder-channel.ts';
 import builderScript from './builder.sh';

@@ -5,19 +5,19 @@ import type {
   CredentialRestartsBody,
   CredentialWrittenBody,
 } from '@muster/protocol';
-import { UsageError } from '../args/errors.ts';
-import { readSecret } from '../args/read-secret.ts';
-import { assertFreshResponse } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { readSecret } from '@muster/cli-base/args/read-secret';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { foldInstanceNames } from '../output/fold-names.ts';
-import { textFormatOption } from '../output/print-data.ts';
-import { formatLocalDateTime } from '../output/time-text.ts';
-import type { WaitOptions } from '../progress/poll-operation.ts';
-import { waitForProxies } from '../progress/wait-for-proxies.ts';
-import { awaitCredentialRestarts } from '../progress/wait-for-restarts.ts';
-import { findAwaitedOwnService } from '../progress/waiting-units.ts';
+import { foldInstanceNames } from '@muster/cli-base/output/fold-names';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import { formatLocalDateTime } from '@muster/cli-base/output/time-text';
+import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
+import { waitForProxies } from '@muster/cli-base/progress/wait-for-proxies';
+import { awaitCredentialRestarts } from '@muster/cli-base/progress/wait-for-restarts';
+import { findAwaitedOwnService } from '@muster/cli-base/progress/waiting-units';
 import { unitsOfThisProcess } from '../units/own-units.ts';
 
 interface SetOptions extends WaitOptions {

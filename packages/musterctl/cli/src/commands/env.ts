@@ -8,15 +8,15 @@ import {
   variableProblem,
 } from '@muster/core';
 import type { VariablesPatch, VariablesWrittenBody } from '@muster/protocol';
-import { UsageError } from '../args/errors.ts';
-import { readSecret } from '../args/read-secret.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { readSecret } from '@muster/cli-base/args/read-secret';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { parseEnvironmentName } from '../environments/environment-options.ts';
 import { readDotenv } from '../environments/read-dotenv.ts';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { textFormatOption } from '../output/print-data.ts';
-import type { WaitOptions } from '../progress/poll-operation.ts';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
 import { followCredentialValue } from './credential.ts';
 
 interface ProjectOptions {

@@ -6,20 +6,24 @@ import type { ApiClient, EventsQuery } from '@muster/client';
 import { compileGlob, conditionOf, escapeGlob, isServing } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { EventBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import { expandBraces } from '../args/expand-braces.ts';
-import { collectRepeatedOption, parseCount, parseSeconds } from '../args/option-values.ts';
-import { isUnavailableError } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { findMachine } from '../connection/find-machine.ts';
-import { hostNameRefresher, hostNameUse } from '../connection/host-names.ts';
-import { withHostNamesForShortIds } from '../output/machine-label.ts';
-import { outputOption } from '../output/print-data.ts';
-import { paintCell } from '../output/table.ts';
-import type { TableCell } from '../output/table.ts';
-import type { Terminal } from '../output/terminal.ts';
-import { formatLocalIso } from '../output/time-text.ts';
-import { runInterruptibly } from '../progress/until-interrupted.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { expandBraces } from '@muster/cli-base/args/expand-braces';
+import {
+  collectRepeatedOption,
+  parseCount,
+  parseSeconds,
+} from '@muster/cli-base/args/option-values';
+import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findMachine } from '@muster/cli-base/connection/find-machine';
+import { hostNameRefresher, hostNameUse } from '@muster/cli-base/connection/host-names';
+import { withHostNamesForShortIds } from '@muster/cli-base/output/machine-label';
+import { outputOption } from '@muster/cli-base/output/print-data';
+import { paintCell } from '@muster/cli-base/output/table';
+import type { TableCell } from '@muster/cli-base/output/table';
+import type { Terminal } from '@muster/cli-base/output/terminal';
+import { formatLocalIso } from '@muster/cli-base/output/time-text';
+import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
 import { lookUpGroupNames } from '../units/group-names.ts';
 
 interface Options {

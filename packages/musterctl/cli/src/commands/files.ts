@@ -2,11 +2,11 @@ import { compareByCodeUnit } from '@muster/project-files';
 import type { Command } from 'commander';
 import { escapeControls, shortList } from '@muster/core';
 import type { BundlesBody } from '@muster/protocol';
-import { assertFreshResponse } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { formatByteSize } from '../output/plain-text.ts';
+import { formatByteSize } from '@muster/cli-base/output/plain-text';
 
 type Row = BundlesBody['trees'][number];
 

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import type { DnsNamesBody } from '@muster/protocol';
-import { assertFreshResponse } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { FieldsOption, printList } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { machineLabel } from '../output/machine-label.ts';
-import { outputOption } from '../output/print-data.ts';
+import { machineLabel } from '@muster/cli-base/output/machine-label';
+import { outputOption } from '@muster/cli-base/output/print-data';
 
 type Row = DnsNamesBody['names'][number];
 type Options = Omit<ListOptions, 'output'> & { readonly output: ListOptions['output'] | 'hosts' };

@@ -9,12 +9,12 @@ import {
   withDefaultSuffix,
 } from '@muster/core';
 import type { AlertSettingsBody, AlertSettingsPatch } from '@muster/protocol';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
-import { readSecretUrl } from '../args/read-secret.ts';
-import { assertFreshResponse } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { textFormatOption } from '../output/print-data.ts';
-import { formatLocalDateTime } from '../output/time-text.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import { readSecretUrl } from '@muster/cli-base/args/read-secret';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import { formatLocalDateTime } from '@muster/cli-base/output/time-text';
 
 interface SetOptions extends Pick<AlertSettingsPatch, 'webhook' | 'unit' | 'format'> {
   readonly heartbeat?: string | false;

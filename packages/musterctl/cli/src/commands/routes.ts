@@ -4,13 +4,13 @@ import { escapeControls, shortList } from '@muster/core';
 import { formatTraffic, noTraffic, routeKey } from '@muster/core/routes';
 import type { TrafficCounts } from '@muster/core/routes';
 import type { RoutesBody } from '@muster/protocol';
-import { UsageError } from '../args/errors.ts';
-import { assertFreshResponse } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
-import { labelAndEscape, machineLabeler } from '../output/machine-label.ts';
-import type { TableCell } from '../output/table.ts';
+import { labelAndEscape, machineLabeler } from '@muster/cli-base/output/machine-label';
+import type { TableCell } from '@muster/cli-base/output/table';
 import { fetchTraffic, missingTrafficNotes } from '../projects/route-traffic.ts';
 
 export function defineRoutesVerb(routes: Command, context: CommandContext): void {

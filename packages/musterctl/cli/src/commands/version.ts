@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { version } from '@muster/core';
-import { versionLine } from '../args/program-name.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { textFormatOption } from '../output/print-data.ts';
+import { versionLine } from '@muster/cli-base/args/program-name';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 
 export function defineVersionVerb(verb: Command, context: CommandContext): void {
   verb

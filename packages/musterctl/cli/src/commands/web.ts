@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import type { WebOptions } from '../web/run-web.ts';
 
 /** The size of `sun_path` on macOS without the final NUL. Node would truncate a longer path. */

@@ -1,12 +1,12 @@
 import { tryOrNull } from '@muster/core';
 import type { Command, Option } from 'commander';
-import { verbSynonyms } from '../args/habits.ts';
+import { verbSynonyms } from '@muster/cli-base/args/habits';
 import {
   expandVerbPrefix,
   findSubcommand,
   implicitShowCommand,
   optionsByFlag,
-} from '../args/normalize-arguments.ts';
+} from '@muster/cli-base/args/normalize-arguments';
 
 /** The position of the cursor in a command line, and what can be completed there. */
 export interface CompletionPosition {

@@ -11,8 +11,8 @@ import {
 } from '@muster/core';
 import { eventTypes } from '@muster/protocol';
 import type { AbsentMachineBody, MachineBody, UnitBody } from '@muster/protocol';
-import { matchesMachine } from '../connection/find-machine.ts';
-import { savedClusterNames } from '../connection/logins.ts';
+import { matchesMachine } from '@muster/cli-base/connection/find-machine';
+import { savedClusterNames } from '@muster/cli-base/connection/logins';
 import { commonUnitStates } from '../lists/list-filters.ts';
 import type { CompletionPosition } from './cursor-context.ts';
 

@@ -3,7 +3,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import type { ProgramName } from '../args/program-name.ts';
+import type { ProgramName } from '@muster/cli-base/args/program-name';
 import { useCliCluster } from '../testing/cli-cluster.ts';
 import { fillForCompletion, hostile } from '../testing/completion-units.ts';
 import { prompt, argumentPrinter, closeShells, openShell } from '../testing/shell.ts';

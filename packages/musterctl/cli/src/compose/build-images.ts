@@ -4,8 +4,8 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, posix } from 'node:path';
 import type { ImageBuild } from '@muster/project-files';
-import { CommandFailedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 let exportsFolder: string | undefined;
 

@@ -18,8 +18,8 @@ import type {
   OptionWithLocation,
   SelectedDeployment,
 } from '@muster/project-files';
-import { CommandFailedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { findImageContextProblems } from '../environments/environment-problems.ts';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import { FileSourceError } from '../files/local-bundle.ts';

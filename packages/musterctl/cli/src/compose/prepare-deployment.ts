@@ -14,11 +14,11 @@ import type {
   SelectedDeployment,
   Translation,
 } from '@muster/project-files';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import type { FileSourceLocator } from '../files/listing.ts';
-import { confirm } from '../output/confirm.ts';
+import { confirm } from '@muster/cli-base/output/confirm';
 import { buildImages } from './build-images.ts';
 import { UnitImages } from './unit-images.ts';
 import type { PullOptions } from './unit-images.ts';

@@ -11,8 +11,8 @@ import {
 } from '@muster/core';
 import type { ImageDescription, ImagePin, UnitFile } from '@muster/core';
 import type { DirectoryUnit, SelectedDeployment } from '@muster/project-files';
-import { CommandFailedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 export interface PullOptions {
   readonly pull?: boolean;

@@ -1,4 +1,4 @@
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { awaitOutcome } from './carry-out.ts';
 
 const unit = 'db.service';

@@ -4,7 +4,7 @@ import {
   fallbackOnErrorCodes,
   messageOf,
 } from '@muster/core';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { clientCluster, helperLoadSeconds, readClientOperation } from './client-cluster.ts';
 import { followOperation } from './follow-operation.ts';
 import type { DataOutcome, DataRequest } from './outcome.ts';

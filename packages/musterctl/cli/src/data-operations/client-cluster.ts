@@ -4,9 +4,9 @@ import type { DataOperationState, ExecRequest } from '@muster/core';
 import { clientHelperName, DataStepRunner, parseClientHelper } from '@muster/data';
 import type { DataCluster, DataScript, DataSteps } from '@muster/data';
 import type { ExecTargetBody } from '@muster/protocol';
-import type { CommandContext } from '../connection/context.ts';
-import { textReporter } from '../progress/unit-reporter.ts';
-import { waitForMove } from '../progress/wait-for-move.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { textReporter } from '@muster/cli-base/progress/unit-reporter';
+import { waitForMove } from '@muster/cli-base/progress/wait-for-move';
 import { throwOnConflicts } from '../units/change-units.ts';
 import { waitForUnits } from '../units/wait-for-units.ts';
 

@@ -1,9 +1,9 @@
 import { errorCodeOf, escapeControls } from '@muster/core';
 import type { DataOperationBody, DataOperationsBody } from '@muster/protocol';
-import { CommandFailedError, InterruptedError } from '../args/errors.ts';
-import { isUnavailableError } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { pollOperationOrThrow, waitStatusPrinter } from '../progress/poll-operation.ts';
+import { CommandFailedError, InterruptedError } from '@muster/cli-base/args/errors';
+import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { pollOperationOrThrow, waitStatusPrinter } from '@muster/cli-base/progress/poll-operation';
 import { progressText, unfinishedText } from './outcome.ts';
 import type { DataOutcome, DataRequest } from './outcome.ts';
 

@@ -3,9 +3,9 @@ import type { DataOperationState } from '@muster/core';
 import { clientHelperFile, initialState, parseSnapshots } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
 import type { ExecTargetBody } from '@muster/protocol';
-import type { CommandContext } from '../connection/context.ts';
-import type { DataBackup } from '../output/backup-lines.ts';
-import { runInterruptibly } from '../progress/until-interrupted.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import type { DataBackup } from '@muster/cli-base/output/backup-lines';
+import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
 import { fetchBackupSecretName } from './backup-secret.ts';
 import {
   clientCluster,

@@ -1,14 +1,14 @@
 import { escapeControls } from '@muster/core';
 import type { DataOperationBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import { assertFreshResponse } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { hostnameResolver, machinesWithName } from '../connection/find-machine.ts';
-import { confirm } from '../output/confirm.ts';
-import type { ConfirmOptions } from '../output/confirm.ts';
-import { formatByteSize } from '../output/plain-text.ts';
-import { formatTable } from '../output/table.ts';
-import { ageText } from '../output/time-text.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { hostnameResolver, machinesWithName } from '@muster/cli-base/connection/find-machine';
+import { confirm } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { formatByteSize } from '@muster/cli-base/output/plain-text';
+import { formatTable } from '@muster/cli-base/output/table';
+import { ageText } from '@muster/cli-base/output/time-text';
 import { awaitOutcome } from './carry-out.ts';
 import { followOperation } from './follow-operation.ts';
 

@@ -1,6 +1,6 @@
 import { dataOperationCommand, escapeControls, otherSnapshotAdvice } from '@muster/core';
 import type { DataOperationState } from '@muster/core';
-import { formatByteSize } from '../output/plain-text.ts';
+import { formatByteSize } from '@muster/cli-base/output/plain-text';
 
 export interface DataRequest extends Pick<
   DataOperationState,

@@ -10,11 +10,11 @@ import {
 } from '@muster/data';
 import type { DataCluster, DataOperationHost, DataScript, DataSteps } from '@muster/data';
 import type { ExecTargetBody } from '@muster/protocol';
-import { CommandFailedError, InterruptedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { CommandFailedError, InterruptedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { TransferProgress } from '../files/transfer-progress.ts';
-import { pollOperationOrThrow } from '../progress/poll-operation.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { pollOperationOrThrow } from '@muster/cli-base/progress/poll-operation';
+import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';
 import { fetchBackupSecretName } from './backup-secret.ts';
 import {
   clientCluster,

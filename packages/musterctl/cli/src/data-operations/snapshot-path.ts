@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { escapeControls, publicStatePath } from '@muster/core';
-import { UsageError } from '../args/errors.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
 
 /** Returns the path under which a snapshot of these directories has a file that the user names. */
 export function pathInSnapshot(directories: readonly string[], given: string): string {

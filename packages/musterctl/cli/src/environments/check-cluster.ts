@@ -3,7 +3,7 @@ import { parseRequirements } from '@muster/core';
 import { previewPoolName } from '@muster/core/confinement';
 import { hostCredentialName } from '@muster/core/routes';
 import type { DirectoryUnit, Environment } from '@muster/project-files';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 interface ClusterLists {
   limits(): Promise<{

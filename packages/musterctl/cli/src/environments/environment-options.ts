@@ -1,7 +1,7 @@
 import { environmentNamePattern, environmentNameRule } from '@muster/project-files';
 import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { collectRepeatedOption } from '../args/option-values.ts';
+import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
 
 export function withEnvironmentOptions(command: Command): Command {
   return command

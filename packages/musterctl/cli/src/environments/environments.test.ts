@@ -4,7 +4,7 @@ import path from 'node:path';
 import { formatProblem, readUnitDirectories, selectDeployment } from '@muster/project-files';
 import type { EnvironmentOptions } from '@muster/project-files';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
-import type { Terminal } from '../output/terminal.ts';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import { writeFiles } from '@muster/project-files/testing';
 import type { Files } from '@muster/project-files/testing';
 import { assertProtectedLikeProduction } from './check-cluster.ts';

@@ -1,5 +1,9 @@
 import { escapeControls, pluralize } from '@muster/core';
-import { excerptAroundDifference, shorten, formatByteSize } from '../output/plain-text.ts';
+import {
+  excerptAroundDifference,
+  shorten,
+  formatByteSize,
+} from '@muster/cli-base/output/plain-text';
 import type { FileChange, BundleChange, BundleComparison } from './compare-bundles.ts';
 
 export const maxListedFiles = 20;

@@ -7,7 +7,7 @@ import { templateOrName, getOrCreate } from '@muster/core';
 import { downloadKey, makeManifest, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource, Manifest } from '@muster/core/files';
 import type { BundlesBody } from '@muster/protocol';
-import type { Terminal } from '../output/terminal.ts';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import type { TarListingOptions } from './archive-listing.ts';
 import { diskSourceLocator } from './disk-listing.ts';
 import { download, listDownloadedFile } from './download.ts';

@@ -1,5 +1,5 @@
 import { escapeControls } from '@muster/core';
-import type { Terminal } from '../output/terminal.ts';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 
 type ProgressTerminal = Pick<Terminal, 'isLive' | 'progress' | 'printError'>;
 

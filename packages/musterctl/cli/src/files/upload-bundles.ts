@@ -6,9 +6,9 @@ import { FilesMismatchError, selectedFiles, buildSelection } from '@muster/core/
 import type { Digest, FileEntry, FileSelection } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
 import type { BundleStoredBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import { formatByteSize } from '../output/plain-text.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { formatByteSize } from '@muster/cli-base/output/plain-text';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import { changedWhileReadMessage, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle, LocalBundles } from './local-bundle.ts';
 import { TransferProgress } from './transfer-progress.ts';

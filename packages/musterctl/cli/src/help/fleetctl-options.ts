@@ -1,8 +1,8 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { NothingToDoError, UsageError } from '../args/errors.ts';
-import { parseBooleanOption } from '../args/normalize-arguments.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { NothingToDoError, UsageError } from '@muster/cli-base/args/errors';
+import { parseBooleanOption } from '@muster/cli-base/args/normalize-arguments';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 /**
  * The source that commander records for values of FLEETCTL_… variables. They override MUSTER_…

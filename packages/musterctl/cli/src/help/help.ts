@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { manualPage } from '@muster/core';
-import type { ProgramName } from '../args/program-name.ts';
+import type { ProgramName } from '@muster/cli-base/args/program-name';
 import { authVerbsHelp, namesAndSecretsHelp } from './access-help.ts';
 import { machineHelp, setupHelp } from './machine-help.ts';
 import { overviewHelp } from './overview.ts';

@@ -2,9 +2,9 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import { closestWordWithin } from '@muster/core';
 import type { MachineBody } from '@muster/protocol';
-import { UsageError } from '../args/errors.ts';
-import { collectRepeatedOption } from '../args/option-values.ts';
-import { findMachines, withMachineOption } from '../connection/find-machine.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
+import { findMachines, withMachineOption } from '@muster/cli-base/connection/find-machine';
 
 export interface FilterOptions {
   /** The names of machines as the user typed them. */

@@ -1,12 +1,12 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
-import type { ProgramName } from '../args/program-name.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { outputOption, printData } from '../output/print-data.ts';
-import { formatTabTable } from '../output/tab-table.ts';
-import { cellText, formatTable } from '../output/table.ts';
-import type { TableCell } from '../output/table.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { ProgramName } from '@muster/cli-base/args/program-name';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { outputOption, printData } from '@muster/cli-base/output/print-data';
+import { formatTabTable } from '@muster/cli-base/output/tab-table';
+import { cellText, formatTable } from '@muster/cli-base/output/table';
+import type { TableCell } from '@muster/cli-base/output/table';
 
 type OutputFormat = 'table' | 'wide' | 'json' | 'yaml' | 'name';
 

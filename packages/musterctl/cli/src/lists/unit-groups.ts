@@ -1,6 +1,6 @@
 import { groupBy, pluralize, processActivityOf, parseUnitName, templateOrName } from '@muster/core';
 import type { UnitStatesBody, UnitBody } from '@muster/protocol';
-import type { TableCell } from '../output/table.ts';
+import type { TableCell } from '@muster/cli-base/output/table';
 import type { Columns } from './list.ts';
 import { isServingAndHealthy } from './unit-rows.ts';
 

@@ -1,8 +1,8 @@
 import type { ApiClient } from '@muster/client';
 import { templateOrName } from '@muster/core';
 import type { UnitStatesBody, UnitBody } from '@muster/protocol';
-import type { CommandContext } from '../connection/context.ts';
-import { machineLabeler } from '../output/machine-label.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { machineLabeler } from '@muster/cli-base/output/machine-label';
 import { filterByUnit } from '../units/select-units.ts';
 import { fetchMachinesForList, parseStateFilter } from './list-filters.ts';
 import type { FilterOptions, MachinesForList } from './list-filters.ts';

@@ -2,7 +2,7 @@ import { processActivityOf, healthCheckNote, isDown, isServing } from '@muster/c
 import { keptCopyNote } from '@muster/core/recovery';
 import { compareByCodeUnit } from '@muster/project-files';
 import type { UnitStatesBody, UnitBody, UnitStateBody } from '@muster/protocol';
-import type { TableCell } from '../output/table.ts';
+import type { TableCell } from '@muster/cli-base/output/table';
 import { filterByUnit } from '../units/select-units.ts';
 import type { Columns, ListOptions } from './list.ts';
 

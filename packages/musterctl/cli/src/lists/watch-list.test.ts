@@ -1,5 +1,5 @@
 import { UnreachableError } from '@muster/client';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { watchList } from './watch-list.ts';
 
 /** Returns the contents of the terminal after each answer. */

@@ -1,8 +1,8 @@
 import { realTimer } from '@muster/core';
-import { UsageError } from '../args/errors.ts';
-import { isUnavailableError } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';
 import { tableLines } from './list.ts';
 import type { Columns, ListOptions } from './list.ts';
 

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { messageOf } from '@muster/core';
 import { describeFsError, quoteWord } from '@muster/project-files';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { NodePin } from './node-pin.ts';
 import type { TemplateValues } from './stack-templates.ts';
 

@@ -1,5 +1,5 @@
-import type { CommandContext } from '../connection/context.ts';
-import { runInterruptibly } from '../progress/until-interrupted.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
 import { applyProject } from './apply-project.ts';
 import { throwUnitErrors } from './plan-project.ts';
 import type { DesiredProject } from './plan-project.ts';

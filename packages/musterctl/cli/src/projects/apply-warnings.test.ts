@@ -1,5 +1,5 @@
 import type { ApiClient } from '@muster/client';
-import { printUnkeptVolumeWarnings } from '../output/volume-warnings.ts';
+import { printUnkeptVolumeWarnings } from '@muster/cli-base/output/volume-warnings';
 import { droppedRequestsWarning } from './apply-project.ts';
 import { projectRequestFlags } from './project-options.ts';
 

@@ -2,8 +2,8 @@ import type { ApiClient } from '@muster/client';
 import { atomicUndoRefusal, planAtomicUndo, reversedChanges } from '@muster/core';
 import type { AtomicRevision } from '@muster/core';
 import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import { shortNameList } from '../output/fold-names.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { shortNameList } from '@muster/cli-base/output/fold-names';
 import type { PlanWithLocations } from './located-plan.ts';
 
 interface AtomicApply {

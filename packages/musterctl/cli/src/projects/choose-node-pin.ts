@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { describeFsError } from '@muster/project-files';
-import { CommandFailedError } from '../args/errors.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import { readIfPresent, readPackageJson } from './application-files.ts';
 import { downloadNodePin } from './download-node-pin.ts';
 import {

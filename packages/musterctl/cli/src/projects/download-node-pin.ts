@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { tryOrNull } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { download } from '../files/download.ts';
 import { FileSourceError } from '../files/local-bundle.ts';
 import { SpoolFile } from '../files/spool.ts';
 import { TransferProgress } from '../files/transfer-progress.ts';
-import type { Terminal } from '../output/terminal.ts';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import { knownNpmFor, nodePackages, npmRegistry, tarballUrl, versionNumbers } from './node-pin.ts';
 import type { NodePin, PinnedPackage } from './node-pin.ts';
 import { isInVersionRange } from './version-range.ts';

@@ -1,9 +1,9 @@
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
-import { shortNameList } from '../output/fold-names.ts';
-import { labelAndEscape } from '../output/machine-label.ts';
-import { fetchInvocationLog, indentLogLines } from '../progress/invocation-log.ts';
+import { shortNameList } from '@muster/cli-base/output/fold-names';
+import { labelAndEscape } from '@muster/cli-base/output/machine-label';
+import { fetchInvocationLog, indentLogLines } from '@muster/cli-base/progress/invocation-log';
 
 type Row = RolloutBody['units'][number];
 

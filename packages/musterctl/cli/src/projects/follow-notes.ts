@@ -1,7 +1,7 @@
 import { nullIfUnsupported } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import type { FollowStatusBody, ProjectsBody } from '@muster/protocol';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 export interface ChangeByHand {
   readonly kind: 'apply' | 'destroy-units' | 'destroy-project';

@@ -1,5 +1,9 @@
 import { escapeControls } from '@muster/core';
-import { commonPrefixLength, excerptAroundDifference, shorten } from '../output/plain-text.ts';
+import {
+  commonPrefixLength,
+  excerptAroundDifference,
+  shorten,
+} from '@muster/cli-base/output/plain-text';
 import { formatLocation } from './located-plan.ts';
 import type { OptionChangeWithLine } from './located-plan.ts';
 

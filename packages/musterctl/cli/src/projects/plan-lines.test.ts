@@ -1,4 +1,4 @@
-import { expandBraces } from '../args/expand-braces.ts';
+import { expandBraces } from '@muster/cli-base/args/expand-braces';
 import type { UnitChangeWithPath, OptionChangeWithLine } from './located-plan.ts';
 import { optionChangeLines } from './option-lines.ts';
 import { planLines, planWarningLines } from './plan-lines.ts';

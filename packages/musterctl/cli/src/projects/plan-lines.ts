@@ -3,10 +3,10 @@ import { xFilesSectionName } from '@muster/core/files';
 import { bundleChangeLines } from '../file-changes/change-lines.ts';
 import { bundlePairKey } from '../file-changes/compare-bundles.ts';
 import type { BundleChange } from '../file-changes/compare-bundles.ts';
-import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
-import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
-import { formatByteSize } from '../output/plain-text.ts';
-import { paintCell } from '../output/table.ts';
+import { foldInstanceNames, groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
+import { labelAndEscape, withMachineLabels } from '@muster/cli-base/output/machine-label';
+import { formatByteSize } from '@muster/cli-base/output/plain-text';
+import { paintCell } from '@muster/cli-base/output/table';
 import { formatLocation, unknownLocation } from './located-plan.ts';
 import type {
   UnitChangeWithPath,

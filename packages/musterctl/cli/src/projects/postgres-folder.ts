@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync 
 import { dirname } from 'node:path';
 import { manualPage } from '@muster/core';
 import { describeFsError } from '@muster/project-files';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readTemplateFolder, templateFileMode } from './stack-templates.ts';
 
 const folder = 'postgres';

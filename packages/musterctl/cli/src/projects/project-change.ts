@@ -16,15 +16,15 @@ import type {
   SelectedDeployment,
 } from '@muster/project-files';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { BuildRequest, ProjectBuild } from '../builds/project-build.ts';
 import { pinQuadletImages } from '../compose/unit-images.ts';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { assertProtectedLikeProduction } from '../environments/check-cluster.ts';
 import { findEnvironmentProblems } from '../environments/environment-problems.ts';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import type { FileSourceOptions } from '../files/source-reader.ts';
-import { findLineOfMessage } from '../output/line-of-message.ts';
+import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
 import { unknownLocation } from './located-plan.ts';
 import type { SourceLineMapper } from './located-plan.ts';
 import { diffOptionValues } from './option-lines.ts';

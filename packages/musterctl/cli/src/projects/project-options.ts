@@ -1,14 +1,14 @@
 import type { EnvironmentOptions } from '@muster/project-files';
 import type { Command } from 'commander';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import { UsageError } from '../args/errors.ts';
-import { parseCount, parseProjectName } from '../args/option-values.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { parseCount, parseProjectName } from '@muster/cli-base/args/option-values';
 import { withEnvironmentOptions } from '../environments/environment-options.ts';
-import { yesOption } from '../output/confirm.ts';
-import type { ConfirmOptions } from '../output/confirm.ts';
-import { textFormatOption } from '../output/print-data.ts';
-import type { OutputOptions } from '../output/print-data.ts';
-import type { WaitOptions } from '../progress/poll-operation.ts';
+import { yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
+import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
 
 export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly prune?: boolean;

@@ -1,7 +1,7 @@
 import { escapeControls, generatedSecretsOf, parseUnitFile, sshKeyTemplate } from '@muster/core';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import type { CommandContext } from '../connection/context.ts';
-import type { OutputOptions } from '../output/print-data.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
 
 /** Prints the public half of each ssh key that the cluster has generated for these units. */
 export async function printPublicKeys(

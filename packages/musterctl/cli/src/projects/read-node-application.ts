@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { succeeds } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { hasNpmToken } from '../files/content-checks.ts';
 import { execLine, readIfPresent, readPackageJson } from './application-files.ts';
 import type { Application, Choices, PackageJson } from './application-files.ts';

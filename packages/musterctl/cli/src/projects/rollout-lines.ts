@@ -5,12 +5,12 @@ import type {
   ProjectRevisionsBody,
   RolloutBody,
 } from '@muster/protocol';
-import { groupInOrder, shortNameList } from '../output/fold-names.ts';
-import { labelAndEscape } from '../output/machine-label.ts';
-import { shorten } from '../output/plain-text.ts';
-import { formatTable } from '../output/table.ts';
-import type { TableCell } from '../output/table.ts';
-import { ageText } from '../output/time-text.ts';
+import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
+import { labelAndEscape } from '@muster/cli-base/output/machine-label';
+import { shorten } from '@muster/cli-base/output/plain-text';
+import { formatTable } from '@muster/cli-base/output/table';
+import type { TableCell } from '@muster/cli-base/output/table';
+import { ageText } from '@muster/cli-base/output/time-text';
 
 type Summary = ProjectsBody['projects'][number];
 type Source = Pick<Summary, 'origin' | 'subject' | 'restores'>;

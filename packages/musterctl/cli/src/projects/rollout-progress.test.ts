@@ -1,4 +1,4 @@
-import type { Terminal } from '../output/terminal.ts';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import { FailureLogCache } from './failure-logs.ts';
 import { RolloutProgressPrinter } from './rollout-progress.ts';
 

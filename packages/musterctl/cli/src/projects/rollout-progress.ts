@@ -7,11 +7,11 @@ import {
   templateOrName,
 } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
-import { shortNameList } from '../output/fold-names.ts';
-import { labelAndEscape, withMachineLabels } from '../output/machine-label.ts';
-import type { Terminal } from '../output/terminal.ts';
-import { indentLogLines } from '../progress/invocation-log.ts';
-import { waitMessageIntervalMs } from '../progress/poll-operation.ts';
+import { shortNameList } from '@muster/cli-base/output/fold-names';
+import { labelAndEscape, withMachineLabels } from '@muster/cli-base/output/machine-label';
+import type { Terminal } from '@muster/cli-base/output/terminal';
+import { indentLogLines } from '@muster/cli-base/progress/invocation-log';
+import { waitMessageIntervalMs } from '@muster/cli-base/progress/poll-operation';
 import { rollbackLine } from './failure-logs.ts';
 import type { FailureLogCache } from './failure-logs.ts';
 import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';

@@ -1,5 +1,5 @@
 import { manualPage } from '@muster/core';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 /**
  * Says what the selected cluster lacks for a new application.

@@ -1,4 +1,4 @@
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 /** Set by the build: the result of `readTemplates` in scripts/build/read-templates.mjs. */
 declare const MUSTER_TEMPLATES: string | undefined;

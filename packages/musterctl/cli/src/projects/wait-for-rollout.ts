@@ -2,9 +2,9 @@ import { nullOnErrorCode, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { hasFailedUnit, stuckRolloutMs } from '@muster/core';
 import type { RolloutBody } from '@muster/protocol';
-import { isUnavailableError } from '../connection/api-errors.ts';
-import { pollOperation } from '../progress/poll-operation.ts';
-import type { WaitContext } from '../progress/poll-operation.ts';
+import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
+import { pollOperation } from '@muster/cli-base/progress/poll-operation';
+import type { WaitContext } from '@muster/cli-base/progress/poll-operation';
 import type { RolloutProgressPrinter } from './rollout-progress.ts';
 
 export interface RolloutWaitOptions extends Omit<WaitContext, 'terminal'> {

@@ -2,11 +2,11 @@ import { nullIfUnsupported } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, shortList } from '@muster/core';
 import type { RoutesBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import { labelAndEscape } from '../output/machine-label.ts';
-import { pollOperationOrThrow } from '../progress/poll-operation.ts';
-import type { WaitContext } from '../progress/poll-operation.ts';
-import { proxyTimeoutSeconds } from '../progress/wait-for-proxies.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { labelAndEscape } from '@muster/cli-base/output/machine-label';
+import { pollOperationOrThrow } from '@muster/cli-base/progress/poll-operation';
+import type { WaitContext } from '@muster/cli-base/progress/poll-operation';
+import { proxyTimeoutSeconds } from '@muster/cli-base/progress/wait-for-proxies';
 import { projectUrls } from './project-urls.ts';
 import type { ProjectUrl } from './project-urls.ts';
 

@@ -1,8 +1,8 @@
 import { escapeControls } from '@muster/core';
 import { describeRevocations, adviceForKeptCredential } from '@muster/core/recovery';
 import type { RestoreStatusBody } from '@muster/protocol';
-import { shortNameList } from '../output/fold-names.ts';
-import { isRestoreOnHold } from '../progress/wait-for-hold.ts';
+import { shortNameList } from '@muster/cli-base/output/fold-names';
+import { isRestoreOnHold } from '@muster/cli-base/progress/wait-for-hold';
 import { machineDisplayName, machineList } from './accept-lines.ts';
 
 /* These lines name what the machines know, and the restored backup does not. */

@@ -1,9 +1,9 @@
 import { escapeControls } from '@muster/core';
 import { startsAfterAcceptance } from '@muster/core/recovery';
 import type { RestoreStatusBody } from '@muster/protocol';
-import { groupInOrder, shortNameList } from '../output/fold-names.ts';
-import { formatTable } from '../output/table.ts';
-import { isRestoreOnHold } from '../progress/wait-for-hold.ts';
+import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
+import { formatTable } from '@muster/cli-base/output/table';
+import { isRestoreOnHold } from '@muster/cli-base/progress/wait-for-hold';
 
 export type RestorePreviewRow = RestoreStatusBody['copies'][number];
 

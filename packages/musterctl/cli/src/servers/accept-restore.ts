@@ -2,14 +2,14 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { startsAfterAcceptance } from '@muster/core/recovery';
 import type { RestoreStatusBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import { assertFreshResponse } from '../connection/api-errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { shellQuote } from '../connection/ssh-arguments.ts';
-import { confirm } from '../output/confirm.ts';
-import type { ConfirmOptions } from '../output/confirm.ts';
-import type { OutputOptions } from '../output/print-data.ts';
-import { isRestoreOnHold, waitForEndOfRestoreHold } from '../progress/wait-for-hold.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { shellQuote } from '@muster/cli-base/connection/ssh-arguments';
+import { confirm } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
+import { isRestoreOnHold, waitForEndOfRestoreHold } from '@muster/cli-base/progress/wait-for-hold';
 import { selectUnits } from '../units/select-units.ts';
 import {
   forgottenJobLines,

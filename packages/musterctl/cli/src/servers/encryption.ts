@@ -2,8 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { ApiError, UnreachableError } from '@muster/client';
 import { escapeControls, shortList } from '@muster/core';
 import type { EncryptionBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 /** The leader ends each stage after a minute, and a new leader begins that minute again. */
 const stageWaitMs = 150_000;

@@ -4,11 +4,11 @@ import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import { isIpNetwork } from '@muster/core/routes';
 import type { FirewallBody, FirewallPatch } from '@muster/protocol';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { confirm } from '../output/confirm.ts';
-import type { ConfirmOptions } from '../output/confirm.ts';
-import { formatTable } from '../output/table.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { confirm } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { formatTable } from '@muster/cli-base/output/table';
 
 /** A machine that has failed tries again within 15 s. */
 const waitMs = 20_000;

@@ -1,10 +1,10 @@
 import type { ApiClient } from '@muster/client';
 import { templateOrName } from '@muster/core';
 import type { RestoreStatusBody } from '@muster/protocol';
-import type { CommandContext } from '../connection/context.ts';
-import { groupInOrder, shortNameList } from '../output/fold-names.ts';
-import { pollOperationOrThrow } from '../progress/poll-operation.ts';
-import { textReporter } from '../progress/unit-reporter.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
+import { pollOperationOrThrow } from '@muster/cli-base/progress/poll-operation';
+import { textReporter } from '@muster/cli-base/progress/unit-reporter';
 import { waitForUnits } from '../units/wait-for-units.ts';
 import type { RestorePreviewRow } from './accept-lines.ts';
 

@@ -12,7 +12,7 @@ import {
 } from '@muster/core';
 import { describeFsError } from '@muster/project-files';
 import type { RestoreStatusBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { machineDisplayName } from './accept-lines.ts';
 
 export interface SavedUnitFile {

@@ -13,9 +13,9 @@ import {
   describeQuorum,
 } from '@muster/core/recovery';
 import type { ServersBody } from '@muster/protocol';
-import { machineLabel } from '../output/machine-label.ts';
-import type { TableCell } from '../output/table.ts';
-import { ageText } from '../output/time-text.ts';
+import { machineLabel } from '@muster/cli-base/output/machine-label';
+import type { TableCell } from '@muster/cli-base/output/table';
+import { ageText } from '@muster/cli-base/output/time-text';
 
 type Server = ServersBody['servers'][number];
 type Health = NonNullable<Server['health']>;

@@ -7,7 +7,7 @@ import type {
   SchedulerPolicyBody,
   ServersBody,
 } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { ClusterFacts } from './plan.ts';
 import type { Host } from './ssh-host.ts';
 

@@ -1,5 +1,5 @@
 import { forEachLimited, messageOf } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { StepReporter } from './host-steps.ts';
 import type { InstallationFiles } from './installation-files.ts';
 import type { PlannedHost } from './network.ts';

@@ -13,7 +13,7 @@ import { gzipSync } from 'node:zlib';
 import { Header } from 'tar/header';
 import { version, getOrCreate } from '@muster/core';
 import { describeFsError } from '@muster/project-files';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { Host } from './ssh-host.ts';
 
 /** Provides the files from which a host installs muster. */

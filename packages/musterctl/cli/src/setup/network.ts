@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { groupBy, isPublicAddress } from '@muster/core';
 import { autoPortRange, secretPortRange } from '@muster/core/routes';
 import { apiPort } from '@muster/trust';
-import { UsageError } from '../args/errors.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
 import { addressCandidates, intactMembershipOf, isNewHost, refuse } from './plan.ts';
 import type { ClusterFacts, HostPlan } from './plan.ts';
 import type { Role } from './probe.ts';

@@ -1,6 +1,6 @@
 import { groupBy, isPublicAddress, tunnelPackages } from '@muster/core';
 import { isSupportedHaproxy } from '@muster/core/routes';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { HostFacts, Member, Role } from './probe.ts';
 
 export interface SetupWishes {

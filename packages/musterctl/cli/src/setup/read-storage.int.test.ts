@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { formatResticEnv } from '@muster/core/recovery';
-import { parseSshDestination } from '../connection/ssh-arguments.ts';
+import { parseSshDestination } from '@muster/cli-base/connection/ssh-arguments';
 import { assertStorageHasNoCluster } from './check-new-storage.ts';
 import { SshHost } from './ssh-host.ts';
 

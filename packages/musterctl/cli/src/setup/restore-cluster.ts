@@ -1,11 +1,11 @@
 import { escapeControls, messageOf } from '@muster/core';
 import type { BackupContents } from '@muster/core/recovery';
 import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { ResticEnv } from '../backups/read-restic-env.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { selectCluster, selectedCluster } from '../connection/logins.ts';
-import { confirm } from '../output/confirm.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { selectCluster, selectedCluster } from '@muster/cli-base/connection/logins';
+import { confirm } from '@muster/cli-base/output/confirm';
 import { askServer, joinOn, rememberPackages } from './host-steps.ts';
 import { installEverywhere, leftOutWarnings } from './install-packages.ts';
 import type { LeftOutPackage } from './install-packages.ts';

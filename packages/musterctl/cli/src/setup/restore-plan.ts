@@ -2,9 +2,9 @@ import { escapeControls } from '@muster/core';
 import type { BackupContents } from '@muster/core/recovery';
 import type { DataSnapshot } from '@muster/data';
 import type { DataOperationBody, UnitBody, UnitStateBody } from '@muster/protocol';
-import { formatByteSize } from '../output/plain-text.ts';
-import { formatTable } from '../output/table.ts';
-import { ageText } from '../output/time-text.ts';
+import { formatByteSize } from '@muster/cli-base/output/plain-text';
+import { formatTable } from '@muster/cli-base/output/table';
+import { ageText } from '@muster/cli-base/output/time-text';
 
 /**
  * Maps each unit to its latest snapshot in the cluster's storage, or to null if it has none. A unit

@@ -1,14 +1,14 @@
 import { escapeControls, manualPage, messageOf, tryOrNull } from '@muster/core';
 import { caFingerprintOf } from '@muster/trust';
-import { CommandFailedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { readLogin, savedClusterNames } from '../connection/logins.ts';
-import type { SshOptions } from '../connection/ssh-arguments.ts';
-import { checklistLines } from '../output/checklist-lines.ts';
-import type { MissingItems } from '../output/checklist-lines.ts';
-import { askYesOrNo, confirm } from '../output/confirm.ts';
-import type { ConfirmOptions } from '../output/confirm.ts';
-import { formatTable } from '../output/table.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { readLogin, savedClusterNames } from '@muster/cli-base/connection/logins';
+import type { SshOptions } from '@muster/cli-base/connection/ssh-arguments';
+import { checklistLines } from '@muster/cli-base/output/checklist-lines';
+import type { MissingItems } from '@muster/cli-base/output/checklist-lines';
+import { askYesOrNo, confirm } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { formatTable } from '@muster/cli-base/output/table';
 import { assertStorageHasNoCluster } from './check-new-storage.ts';
 import { defaultEncryptionLines, encryptsByDefault, tryEncryption } from './default-encryption.ts';
 import {

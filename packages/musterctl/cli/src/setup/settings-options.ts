@@ -2,8 +2,8 @@ import { X509Certificate } from 'node:crypto';
 import { InvalidArgumentError, Option } from 'commander';
 import { decodeLeniently, notifyFormats, parseUpdateWindow, succeeds } from '@muster/core';
 import { isAcmeDirectoryUrl, letsEncryptStaging } from '@muster/core/routes';
-import { UsageError } from '../args/errors.ts';
-import { readSecret, readSecretUrl } from '../args/read-secret.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { readSecret, readSecretUrl } from '@muster/cli-base/args/read-secret';
 import { readResticEnv } from '../backups/read-restic-env.ts';
 import type { ResticEnv } from '../backups/read-restic-env.ts';
 

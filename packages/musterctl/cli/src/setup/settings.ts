@@ -1,7 +1,7 @@
 import { messageOf, tunnelPort } from '@muster/core';
 import { acmeRootCredential } from '@muster/core/routes';
 import type { OsUpdatesBody, UnitBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { askServer, turnOnEncryption } from './host-steps.ts';
 import { natEncryptionAdvice } from './network.ts';
 import type { Network } from './network.ts';

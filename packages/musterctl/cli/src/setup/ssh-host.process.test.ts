@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { realTimer } from '@muster/core';
-import { parseSshDestination } from '../connection/ssh-arguments.ts';
+import { parseSshDestination } from '@muster/cli-base/connection/ssh-arguments';
 import type { InspectStep } from './host-scripts.ts';
 import { SshHost } from './ssh-host.ts';
 

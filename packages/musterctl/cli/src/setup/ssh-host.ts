@@ -1,11 +1,11 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { escapeControls, realTimer, withTimeout } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
-import { shellQuote, sshHostArguments } from '../connection/ssh-arguments.ts';
-import type { SshDestination, SshOptions } from '../connection/ssh-arguments.ts';
-import { explainEnd, killSsh, noProgram } from '../connection/ssh-stream.ts';
-import type { SshProcess } from '../connection/ssh-stream.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { shellQuote, sshHostArguments } from '@muster/cli-base/connection/ssh-arguments';
+import type { SshDestination, SshOptions } from '@muster/cli-base/connection/ssh-arguments';
+import { explainEnd, killSsh, noProgram } from '@muster/cli-base/connection/ssh-stream';
+import type { SshProcess } from '@muster/cli-base/connection/ssh-stream';
 import { changeHost, inspectHost } from './host-scripts.ts';
 import type { ChangeStep, HostScript, InspectStep } from './host-scripts.ts';
 

@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import type { ApiClient } from '@muster/client';
 import type { ProjectsBody } from '@muster/protocol';
 import { readBuildVariables } from '../builds/build-variables.ts';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 /** The variables on which the units of a commit depend. */
 export interface CommitVariables {

@@ -1,6 +1,6 @@
 import { escapeControls } from '@muster/core';
 import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
-import { groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 
 /** How the cluster differs from a commit that an earlier sync has applied. */
 export interface Drift {

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { escapeControls, formatBytes } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 /** A timeout is needed, because a hanging git would keep the timer from starting the next sync. */
 export const defaultTimeoutSeconds = 300;

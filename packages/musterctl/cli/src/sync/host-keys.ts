@@ -1,9 +1,9 @@
 import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
-import { CommandFailedError, UsageError } from '../args/errors.ts';
-import { confirm } from '../output/confirm.ts';
-import type { ConfirmOptions } from '../output/confirm.ts';
-import type { Terminal } from '../output/terminal.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import { confirm } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 
 export interface SshServer {
   readonly host: string;

@@ -4,7 +4,7 @@ import type { Ignore } from 'ignore';
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, getOrCreate, pluralize, tryOrNull } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { compareBundles } from '../file-changes/compare-bundles.ts';
 import { parseIgnoreRules } from '../files/ignore-rules.ts';
 import { ignoreFileName, maxIgnoreFileBytes } from '../files/listing.ts';

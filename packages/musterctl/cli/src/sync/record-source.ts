@@ -3,7 +3,7 @@ import { nullIfUnsupported } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import type { ProjectsBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { UnitsFromCommit } from './commit-cache.ts';
 import type { GitSource, RemoteHead } from './source.ts';
 import type { TimerJob } from './timer-job.ts';

@@ -1,5 +1,5 @@
 import { escapeControls } from '@muster/core';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { GitCommitFiles } from './commit-tree.ts';
 import { redactUrlCredentials } from './git.ts';
 import type { Git } from './git.ts';

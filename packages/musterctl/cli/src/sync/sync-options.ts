@@ -1,6 +1,6 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { collectRepeatedOption } from '../args/option-values.ts';
+import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
 
 /** The options that `new sync` writes into its unit, each with its flag. */
 export const passedSyncFlags = [

@@ -13,7 +13,7 @@ import { ProcessRunner, until } from '../../../../api/src/testing/process-runner
 import { realClock } from '../../../../registry/src/store/real-clock.ts';
 import { PlacedCluster } from '../../../../registry/src/testing/placed-cluster.ts';
 import { createExplainer } from '../../../../scheduler/src/explain/explainer.ts';
-import type { ProgramName } from '../args/program-name.ts';
+import type { ProgramName } from '@muster/cli-base/args/program-name';
 import { builtPrograms } from './built-programs.ts';
 
 /** The build happens while the test file loads, where no time limit applies. */

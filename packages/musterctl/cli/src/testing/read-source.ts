@@ -2,7 +2,7 @@ import type { FileSource, Manifest } from '@muster/core/files';
 import type { FileSourceLocator } from '../files/listing.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { FileSourceReader } from '../files/source-reader.ts';
-import type { Terminal } from '../output/terminal.ts';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 
 export const quietTerminal: Terminal = {
   print: () => {},

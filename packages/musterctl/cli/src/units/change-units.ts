@@ -8,19 +8,19 @@ import {
   ExitStatusError,
   NothingToDoError,
   CommandFailedError,
-} from '../args/errors.ts';
-import type { ProgramName } from '../args/program-name.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { createUnitReporter, waitTimeoutMs } from '../progress/change-options.ts';
-import type { UnitWaitOptions } from '../progress/change-options.ts';
-import type { UnitReporter } from '../progress/unit-reporter.ts';
+} from '@muster/cli-base/args/errors';
+import type { ProgramName } from '@muster/cli-base/args/program-name';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { createUnitReporter, waitTimeoutMs } from '@muster/cli-base/progress/change-options';
+import type { UnitWaitOptions } from '@muster/cli-base/progress/change-options';
+import type { UnitReporter } from '@muster/cli-base/progress/unit-reporter';
 import {
   printFailedChangeNotice,
   printManualChangeNotice,
   printUnitWarnings,
   rollingWaitField,
 } from './notices.ts';
-import { restoreHoldNotice } from '../progress/wait-for-hold.ts';
+import { restoreHoldNotice } from '@muster/cli-base/progress/wait-for-hold';
 import { unitsOfThisProcess } from './own-units.ts';
 import { fetchUnitsIncludingKept, selectUnits } from './select-units.ts';
 import type { SelectableUnit } from './select-units.ts';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { Command } from 'commander';
 import { quadletUnitName } from '@muster/core';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { selectUnits } from './select-units.ts';
 
 const unitOperands = new Set(['unit', 'target', 'template']);

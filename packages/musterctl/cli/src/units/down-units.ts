@@ -1,8 +1,8 @@
 import { ApiError } from '@muster/client';
 import { escapeControls } from '@muster/core';
-import type { CommandContext } from '../connection/context.ts';
-import { hostNameRefresher } from '../connection/host-names.ts';
-import { withMachineArguments } from '../output/problem-lines.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { hostNameRefresher } from '@muster/cli-base/connection/host-names';
+import { withMachineArguments } from '@muster/cli-base/output/problem-lines';
 
 /**
  * Says what the cluster knows about a unit that should run, and that no machine can be asked about.

@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { escapeGlob, parseUnitName, templateOf } from '@muster/core';
 import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import type { UnitBody } from '@muster/protocol';
-import { expandBraces } from '../args/expand-braces.ts';
+import { expandBraces } from '@muster/cli-base/args/expand-braces';
 import { fetchUnitsForArguments } from './select-units.ts';
 
 /** An argument of a verb that accepts units, templates and projects. */

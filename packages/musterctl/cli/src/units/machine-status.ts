@@ -2,8 +2,8 @@ import { nullIfUnsupported } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, shortList } from '@muster/core';
 import { unitNameOf } from '@muster/project-files';
-import { machinesWithName } from '../connection/find-machine.ts';
-import { clusterProblemLines } from '../output/problem-lines.ts';
+import { machinesWithName } from '@muster/cli-base/connection/find-machine';
+import { clusterProblemLines } from '@muster/cli-base/output/problem-lines';
 
 export type MachineStatus = Awaited<ReturnType<typeof fetchMachineStatus>>;
 

@@ -1,7 +1,7 @@
 import { escapeControls, templateOrName } from '@muster/core';
 import type { FailedChangeBody, StickyPinsBody, UnitWriteResultBody } from '@muster/protocol';
-import type { CommandContext } from '../connection/context.ts';
-import { foldInstanceNames, groupInOrder, shortNameList } from '../output/fold-names.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { foldInstanceNames, groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 
 interface ChangedUnit {
   readonly name: string;

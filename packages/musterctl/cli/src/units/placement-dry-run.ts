@@ -1,9 +1,9 @@
 import { summarizeRefusals } from '@muster/core';
 import type { UnitsDryRunBody } from '@muster/protocol';
-import { CommandFailedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { machineLabeler, withMachineLabels } from '../output/machine-label.ts';
-import { jsonOrYamlItemPrinter } from '../output/print-data.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { machineLabeler, withMachineLabels } from '@muster/cli-base/output/machine-label';
+import { jsonOrYamlItemPrinter } from '@muster/cli-base/output/print-data';
 import { sendUnits } from './submit-units.ts';
 import type { LaunchPlan } from './submit-units.ts';
 

@@ -19,7 +19,7 @@ import {
   quadletPlaceholderOptions,
   readFileWithLimit,
 } from '@muster/project-files';
-import { UsageError } from '../args/errors.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
 
 /**
  * Returns the text of a unit file. The files that a Quadlet file names are appended, so that its

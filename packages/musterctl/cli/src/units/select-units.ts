@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { compileGlob, groupBy, quadletUnitName } from '@muster/core';
 import { isUnitGlob, unitNameOf } from '@muster/project-files';
 import type { UnitBody } from '@muster/protocol';
-import { expandBraces } from '../args/expand-braces.ts';
+import { expandBraces } from '@muster/cli-base/args/expand-braces';
 
 interface UnitSelection<T> {
   /** Each unit once, in the order of the arguments. The matches of a pattern are sorted by name. */

@@ -16,17 +16,17 @@ import {
   readFileWithLimit,
 } from '@muster/project-files';
 import type { UnitWriteRequest, UnitWriteResultBody } from '@muster/protocol';
-import { alreadyReportedError, CommandFailedError, UsageError } from '../args/errors.ts';
-import type { ProgramName } from '../args/program-name.ts';
-import type { CommandContext } from '../connection/context.ts';
+import { alreadyReportedError, CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { ProgramName } from '@muster/cli-base/args/program-name';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import {
   XFilesDigestWriter,
   importBundleUploader,
   storeAfterBundleUpload,
 } from '../files/files-resolver.ts';
 import type { LocalBundles } from '../files/local-bundle.ts';
-import { createUnitReporter, waitTimeoutMs } from '../progress/change-options.ts';
-import type { UnitWaitOptions } from '../progress/change-options.ts';
+import { createUnitReporter, waitTimeoutMs } from '@muster/cli-base/progress/change-options';
+import type { UnitWaitOptions } from '@muster/cli-base/progress/change-options';
 import { splitWaitedAndTriggered, throwOnConflicts } from './change-units.ts';
 import { checkQuadlets } from './check-quadlets.ts';
 import {
@@ -40,8 +40,8 @@ import { fetchUnitsForArguments, matchUnits } from './select-units.ts';
 import { instanceNeededHint } from './template-hint.ts';
 import { addTemplatesOfInstances, findUnitSources, ignoredDropInWarnings } from './unit-sources.ts';
 import type { UnitArgumentSource } from './unit-sources.ts';
-import { findLineOfMessage } from '../output/line-of-message.ts';
-import { printUnkeptVolumeWarnings } from '../output/volume-warnings.ts';
+import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
+import { printUnkeptVolumeWarnings } from '@muster/cli-base/output/volume-warnings';
 import { waitForUnits } from './wait-for-units.ts';
 
 export interface LoadOrStartOptions extends UnitWaitOptions {

@@ -19,8 +19,8 @@ import {
   unitNameOf,
 } from '@muster/project-files';
 import type { BuildSettings, DirectoryProblem, DirectoryUnit } from '@muster/project-files';
-import { UsageError } from '../args/errors.ts';
-import { expandBraces } from '../args/expand-braces.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { expandBraces } from '@muster/cli-base/args/expand-braces';
 
 /** A unit that the command line names, and where its content comes from. */
 export interface UnitArgumentSource {

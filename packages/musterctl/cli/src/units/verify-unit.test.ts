@@ -1,5 +1,5 @@
 import { optionsWithLineNumbers } from '@muster/core';
-import { findLineOfMessage } from '../output/line-of-message.ts';
+import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
 import { verifyUnit } from './verify-unit.ts';
 import type { LintFinding } from './verify-unit.ts';
 

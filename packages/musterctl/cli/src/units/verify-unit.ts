@@ -11,7 +11,7 @@ import {
   unknownOptionWarnings,
 } from '@muster/core';
 import type { CompanionUnit, SystemdFinding } from '@muster/core';
-import { findLineOfMessage } from '../output/line-of-message.ts';
+import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
 
 /** An error or a warning about a unit file. */
 export interface LintFinding {

@@ -1,9 +1,9 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import type { CommandContext } from '../connection/context.ts';
-import { setMachineHostNames } from '../output/machine-label.ts';
-import type { Terminal } from '../output/terminal.ts';
-import { textReporter } from '../progress/unit-reporter.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { setMachineHostNames } from '@muster/cli-base/output/machine-label';
+import type { Terminal } from '@muster/cli-base/output/terminal';
+import { textReporter } from '@muster/cli-base/progress/unit-reporter';
 import { waitForUnits } from './wait-for-units.ts';
 
 const id = 'a'.repeat(32);

@@ -1,13 +1,13 @@
 import { pluralize } from '@muster/core';
 import type { WaitProgressLine, AwaitedUnitState } from '@muster/protocol';
-import { InterruptedError, CommandFailedError } from '../args/errors.ts';
-import type { CommandContext } from '../connection/context.ts';
-import { withHostNames } from '../output/machine-label.ts';
-import type { Terminal } from '../output/terminal.ts';
-import { fetchInvocationLog, indentLogLines } from '../progress/invocation-log.ts';
-import { waitMessageIntervalMs } from '../progress/poll-operation.ts';
-import type { UnitReporter } from '../progress/unit-reporter.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
+import { InterruptedError, CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { withHostNames } from '@muster/cli-base/output/machine-label';
+import type { Terminal } from '@muster/cli-base/output/terminal';
+import { fetchInvocationLog, indentLogLines } from '@muster/cli-base/progress/invocation-log';
+import { waitMessageIntervalMs } from '@muster/cli-base/progress/poll-operation';
+import type { UnitReporter } from '@muster/cli-base/progress/unit-reporter';
+import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';
 
 interface UnitWaitPlan {
   readonly units: readonly string[];

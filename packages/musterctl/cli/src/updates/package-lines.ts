@@ -9,9 +9,9 @@ import {
   updatesCommand,
 } from '@muster/core';
 import type { OsUpdatesBody, PackageSkipsBody } from '@muster/protocol';
-import { labelAndEscape } from '../output/machine-label.ts';
-import { formatTable } from '../output/table.ts';
-import { ageText } from '../output/time-text.ts';
+import { labelAndEscape } from '@muster/cli-base/output/machine-label';
+import { formatTable } from '@muster/cli-base/output/table';
+import { ageText } from '@muster/cli-base/output/time-text';
 import { releaseLines } from './release-lines.ts';
 
 type Rollout = NonNullable<OsUpdatesBody['packageRollouts']>[number];

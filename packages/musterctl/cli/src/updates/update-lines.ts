@@ -1,9 +1,9 @@
 import { escapeControls, formatTimeSpan } from '@muster/core';
 import type { OsUpdatesBody } from '@muster/protocol';
-import { labelAndEscape, machineLabel } from '../output/machine-label.ts';
-import { formatTable } from '../output/table.ts';
-import type { TableCell } from '../output/table.ts';
-import { ageText } from '../output/time-text.ts';
+import { labelAndEscape, machineLabel } from '@muster/cli-base/output/machine-label';
+import { formatTable } from '@muster/cli-base/output/table';
+import type { TableCell } from '@muster/cli-base/output/table';
+import { ageText } from '@muster/cli-base/output/time-text';
 import { outdatedUnitLines } from './outdated-lines.ts';
 import { packageLines, packageSettings } from './package-lines.ts';
 

@@ -5,7 +5,7 @@ import type { PlannedUnitChangeBody as Change } from '@muster/protocol';
 import { bundleChangeLines } from '../file-changes/change-lines.ts';
 import { bundlePairKey } from '../file-changes/compare-bundles.ts';
 import { readBundleChanges } from '../file-changes/read-changes.ts';
-import { groupInOrder, shortNameList } from '../output/fold-names.ts';
+import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 import { unknownLocation } from '../projects/located-plan.ts';
 import { optionChangeLines } from '../projects/option-lines.ts';
 import { changedBundlePairs } from '../projects/plan-files.ts';

@@ -5,7 +5,7 @@ import type { Server } from 'node:net';
 import { dirname } from 'node:path';
 import { errorCodeOf } from '@muster/core';
 import { describeFsError } from '@muster/project-files';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 /** Listens on 127.0.0.1, and returns the bound port. Port 0 picks any free one. */
 export async function listenOnPort(server: Server, port: number): Promise<number> {

@@ -1,5 +1,5 @@
 import { brotliDecompressSync, gzipSync } from 'node:zlib';
-import { CommandFailedError } from '../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 /** Set by the build: the result of `buildPage` in scripts/build/build-page.mjs. */
 declare const MUSTER_PAGE: string | undefined;

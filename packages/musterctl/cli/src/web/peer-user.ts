@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import type { Socket } from 'node:net';
 import { endianness } from 'node:os';
-import type { CommandContext } from '../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 type Connection = Pick<Socket, 'remoteAddress' | 'remotePort' | 'localPort'>;
 

@@ -1,12 +1,12 @@
 import type { ApiClient } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
 import type { JournalLine } from '@muster/protocol';
-import { formatJournalEntry, missingJournalMessage } from '../output/journal-lines.ts';
+import { formatJournalEntry, missingJournalMessage } from '@muster/cli-base/output/journal-lines';
 import { FailureLogCache } from '../projects/failure-logs.ts';
 import { addFileLocations, nullLineMapper } from '../projects/located-plan.ts';
 import { withFileChanges } from '../projects/plan-files.ts';
 import { planLines, planWarningLines } from '../projects/plan-lines.ts';
-import { restoreHoldNotice } from '../progress/wait-for-hold.ts';
+import { restoreHoldNotice } from '@muster/cli-base/progress/wait-for-hold';
 import { asPlainObject } from './allowed-calls.ts';
 import { compareRevisions } from './compare-revisions.ts';
 import { httpError } from './guards.ts';

@@ -1,8 +1,8 @@
 import { createServer } from 'node:http';
 import type { ApiClient } from '@muster/client';
 import { untilAborted } from '@muster/core';
-import type { CommandContext } from '../connection/context.ts';
-import { untilInterrupted } from '../progress/until-interrupted.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';
 import { loopbackGuard, reverseProxyGuard } from './guards.ts';
 import { handleWebRequest } from './handle-request.ts';
 import { LoginLinks } from './links.ts';

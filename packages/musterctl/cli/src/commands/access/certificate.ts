@@ -2,15 +2,19 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { IdentityBody } from '@muster/protocol';
 import { describeRole } from '@muster/trust';
-import { CommandFailedError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { machineArgHelp, machinesWithName, matchesMachine } from '../../connection/find-machine.ts';
-import { confirm, yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { textFormatOption, printData } from '../../output/print-data.ts';
-import type { OutputOptions } from '../../output/print-data.ts';
-import { formatTable } from '../../output/table.ts';
-import { formatLocalDate } from '../../output/time-text.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import {
+  machineArgHelp,
+  machinesWithName,
+  matchesMachine,
+} from '@muster/cli-base/connection/find-machine';
+import { confirm, yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { textFormatOption, printData } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
+import { formatTable } from '@muster/cli-base/output/table';
+import { formatLocalDate } from '@muster/cli-base/output/time-text';
 
 export function defineCertificateVerb(
   certificate: Command,

@@ -1,19 +1,19 @@
 import type { Command } from 'commander';
 import { escapeControls } from '@muster/core';
 import { certificateExpiryOf } from '@muster/trust';
-import { CommandFailedError, UsageError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { localApiSocket } from '../../connection/endpoint-option.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { localApiSocket } from '@muster/cli-base/connection/endpoint-option';
 import {
   savedClusterNames,
   readLogin,
   selectCluster,
   selectedCluster,
-} from '../../connection/logins.ts';
-import { textFormatOption, printData } from '../../output/print-data.ts';
-import type { OutputOptions } from '../../output/print-data.ts';
-import { formatTable } from '../../output/table.ts';
-import { formatLocalDate } from '../../output/time-text.ts';
+} from '@muster/cli-base/connection/logins';
+import { textFormatOption, printData } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
+import { formatTable } from '@muster/cli-base/output/table';
+import { formatLocalDate } from '@muster/cli-base/output/time-text';
 
 type Row = NonNullable<ReturnType<typeof readRow>>;
 

@@ -2,12 +2,12 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { urlOfAddress, WrongClusterError } from '@muster/client';
 import { InvalidInputError } from '@muster/core';
-import { CommandFailedError, UsageError } from '../../args/errors.ts';
-import { readTokenArgument } from '../../args/read-secret.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { logIn, readdressLogin } from '../../connection/log-in.ts';
-import type { LoginOptions } from '../../connection/log-in.ts';
-import { clusterNamePattern } from '../../connection/logins.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import { readTokenArgument } from '@muster/cli-base/args/read-secret';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { logIn, readdressLogin } from '@muster/cli-base/connection/log-in';
+import type { LoginOptions } from '@muster/cli-base/connection/log-in';
+import { clusterNamePattern } from '@muster/cli-base/connection/logins';
 
 export function defineLoginVerb(verb: Command, context: CommandContext): void {
   verb

@@ -2,11 +2,11 @@ import { InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
 import { parseTimeSpan } from '@muster/core';
 import type { InitRequest } from '@muster/core';
-import { readTokenArgument } from '../../args/read-secret.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { spawnMusterdSetup } from '../../connection/run-setup.ts';
-import { yesOption } from '../../output/confirm.ts';
-import { textFormatOption } from '../../output/print-data.ts';
+import { readTokenArgument } from '@muster/cli-base/args/read-secret';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { spawnMusterdSetup } from '@muster/cli-base/connection/run-setup';
+import { yesOption } from '@muster/cli-base/output/confirm';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 
 export function defineInitVerb(verb: Command, context: CommandContext): void {
   verb

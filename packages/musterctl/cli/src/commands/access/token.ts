@@ -4,15 +4,15 @@ import { accessRoles, InvalidInputError, isMachineRole, parseTimeSpan } from '@m
 import type { AccessRole } from '@muster/core';
 import type { TokenInfoBody } from '@muster/protocol';
 import { apiPort, idOfToken, describeRole } from '@muster/trust';
-import { UsageError } from '../../args/errors.ts';
-import { parseProjectName } from '../../args/option-values.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import type { EndpointOptions } from '../../connection/endpoint-option.ts';
-import { chosenLogin } from '../../connection/logins.ts';
-import { shellQuote } from '../../connection/ssh-arguments.ts';
-import { textFormatOption } from '../../output/print-data.ts';
-import { formatTable } from '../../output/table.ts';
-import { formatLocalDateTime } from '../../output/time-text.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { parseProjectName } from '@muster/cli-base/args/option-values';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import type { EndpointOptions } from '@muster/cli-base/connection/endpoint-option';
+import { chosenLogin } from '@muster/cli-base/connection/logins';
+import { shellQuote } from '@muster/cli-base/connection/ssh-arguments';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import { formatTable } from '@muster/cli-base/output/table';
+import { formatLocalDateTime } from '@muster/cli-base/output/time-text';
 
 interface CreateOptions extends EndpointOptions {
   readonly project?: string;

@@ -1,15 +1,15 @@
 import type { Command } from 'commander';
 import type { MachinesDeclaredLostBody } from '@muster/protocol';
-import { CommandFailedError } from '../../args/errors.ts';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
-import { brakeStatusLines, lostMachineUnitLines } from '../../output/absent-lines.ts';
-import { confirm, yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { withHostNames } from '../../output/machine-label.ts';
-import { textFormatOption, printData } from '../../output/print-data.ts';
-import type { OutputOptions } from '../../output/print-data.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findAbsentMachines, machineArgHelp } from '@muster/cli-base/connection/find-machine';
+import { brakeStatusLines, lostMachineUnitLines } from '@muster/cli-base/output/absent-lines';
+import { confirm, yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { withHostNames } from '@muster/cli-base/output/machine-label';
+import { textFormatOption, printData } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
 
 type Options = ConfirmOptions & OutputOptions;
 

@@ -1,8 +1,12 @@
 import type { Command } from 'commander';
 import type { CordonBody } from '@muster/protocol';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachines, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
-import { textFormatOption } from '../../output/print-data.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import {
+  findMachines,
+  hostnameResolver,
+  machineArgHelp,
+} from '@muster/cli-base/connection/find-machine';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 
 export function defineCordonVerb(verb: Command, context: CommandContext): void {
   verb

@@ -2,22 +2,26 @@ import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import { firstFewSentences, groupByReason, shortList } from '@muster/core';
 import type { DrainProgressBody } from '@muster/protocol';
-import { CommandFailedError, UsageError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
-import { yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
-import { confirmDataWarnings, drainDataWarnings } from '../../output/left-data.ts';
-import { withMachineLabels } from '../../output/machine-label.ts';
-import { textFormatOption } from '../../output/print-data.ts';
-import type { OutputOptions } from '../../output/print-data.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import {
+  findMachine,
+  hostnameResolver,
+  machineArgHelp,
+} from '@muster/cli-base/connection/find-machine';
+import { yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { drainBlockerLines, drainPlanLines } from '@muster/cli-base/output/drain-lines';
+import { confirmDataWarnings, drainDataWarnings } from '@muster/cli-base/output/left-data';
+import { withMachineLabels } from '@muster/cli-base/output/machine-label';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
 import {
   adaptivePollPauseMs,
   pollOperationOrThrow,
   waitStatusPrinter,
-} from '../../progress/poll-operation.ts';
-import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
+} from '@muster/cli-base/progress/poll-operation';
+import type { WaitContext, WaitOptions } from '@muster/cli-base/progress/poll-operation';
 import { printLastHealthyVersionNotice } from '../../units/notices.ts';
 
 interface Options extends ConfirmOptions, OutputOptions, WaitOptions {

@@ -2,8 +2,8 @@ import { existsSync } from 'node:fs';
 import { connect } from 'node:net';
 import type { Command } from 'commander';
 import { unreachableError } from '@muster/client';
-import type { CommandContext } from '../../connection/context.ts';
-import type { Terminal } from '../../output/terminal.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 
 /** fleet's default socket path, which a remote fleetctl requests unless told otherwise. */
 const fleetSocket = /^(?:\/var)?\/run\/fleet\.sock$/;

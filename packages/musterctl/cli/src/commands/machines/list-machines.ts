@@ -3,15 +3,15 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { fallbackOnError, forEachLimited, formatBytes } from '@muster/core';
 import type { AbsentMachineBody, MachineBody, MachineUsageBody } from '@muster/protocol';
-import { UsageError } from '../../args/errors.ts';
-import { collectRepeatedOption } from '../../args/option-values.ts';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { parseStateFilter, withStateFilterOption } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import { compareMachines, machineLabel } from '../../output/machine-label.ts';
+import { compareMachines, machineLabel } from '@muster/cli-base/output/machine-label';
 
 interface Options extends ListOptions, FilterOptions {
   readonly metadata?: readonly string[];

@@ -1,13 +1,13 @@
 import type { Command } from 'commander';
 import type { MachineForgottenBody, MachineBody } from '@muster/protocol';
-import { CommandFailedError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findAbsentMachines, machineArgHelp } from '../../connection/find-machine.ts';
-import { confirm, yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { foldInstanceNames } from '../../output/fold-names.ts';
-import { withHostNames } from '../../output/machine-label.ts';
-import { textFormatOption } from '../../output/print-data.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findAbsentMachines, machineArgHelp } from '@muster/cli-base/connection/find-machine';
+import { confirm, yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { foldInstanceNames } from '@muster/cli-base/output/fold-names';
+import { withHostNames } from '@muster/cli-base/output/machine-label';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 import { printUnitsOfLostMachines } from './brake.ts';
 
 export function defineMachineVerb(machine: Command, context: CommandContext): void {

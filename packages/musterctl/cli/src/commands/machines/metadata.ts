@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
-import { UsageError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachine } from '../../connection/find-machine.ts';
-import { yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { confirmDataWarnings } from '../../output/left-data.ts';
-import { machineLabel } from '../../output/machine-label.ts';
-import { textFormatOption } from '../../output/print-data.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findMachine } from '@muster/cli-base/connection/find-machine';
+import { yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { confirmDataWarnings } from '@muster/cli-base/output/left-data';
+import { machineLabel } from '@muster/cli-base/output/machine-label';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 
 export function defineMetadataVerb(metadata: Command, context: CommandContext): void {
   metadata.description('set or remove metadata of a machine; changes last through reboots');

@@ -1,14 +1,14 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { RebalanceProgressBody } from '@muster/protocol';
-import { CommandFailedError, UsageError } from '../../args/errors.ts';
-import { parseCount } from '../../args/option-values.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { machineLabeler, withMachineLabels } from '../../output/machine-label.ts';
-import { textFormatOption } from '../../output/print-data.ts';
-import { moveStartedLine, moveTableLines } from '../../output/rebalance-lines.ts';
-import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
-import type { WaitContext, WaitOptions } from '../../progress/poll-operation.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import { parseCount } from '@muster/cli-base/args/option-values';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { machineLabeler, withMachineLabels } from '@muster/cli-base/output/machine-label';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import { moveStartedLine, moveTableLines } from '@muster/cli-base/output/rebalance-lines';
+import { pollOperationOrThrow } from '@muster/cli-base/progress/poll-operation';
+import type { WaitContext, WaitOptions } from '@muster/cli-base/progress/poll-operation';
 
 interface Options extends WaitOptions {
   readonly dryRun?: boolean;

@@ -1,16 +1,19 @@
 import type { Command } from 'commander';
 import { ApiError } from '@muster/client';
 import type { DrainProgressBody, RebootBegunBody, OsUpdatesBody } from '@muster/protocol';
-import { CommandFailedError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachines, machineArgHelp } from '../../connection/find-machine.ts';
-import { yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { drainBlockerLines, drainPlanLines } from '../../output/drain-lines.ts';
-import { confirmDataWarnings, drainDataWarnings } from '../../output/left-data.ts';
-import { textFormatOption } from '../../output/print-data.ts';
-import { waitMessageIntervalMs, pollOperationOrThrow } from '../../progress/poll-operation.ts';
-import type { WaitOptions } from '../../progress/poll-operation.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findMachines, machineArgHelp } from '@muster/cli-base/connection/find-machine';
+import { yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { drainBlockerLines, drainPlanLines } from '@muster/cli-base/output/drain-lines';
+import { confirmDataWarnings, drainDataWarnings } from '@muster/cli-base/output/left-data';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import {
+  waitMessageIntervalMs,
+  pollOperationOrThrow,
+} from '@muster/cli-base/progress/poll-operation';
+import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
 import { hostnameLookup, osUpdateReasonText } from '../../updates/update-lines.ts';
 import type { MachineOsUpdateRow } from '../../updates/update-lines.ts';
 

@@ -4,15 +4,19 @@ import type { Command } from 'commander';
 import { nullOnStatus } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { MachineBody, UnitBody } from '@muster/protocol';
-import { CommandFailedError, UsageError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import type { EndpointOptions } from '../../connection/endpoint-option.ts';
-import { findMachine, machinesWithName, matchesMachine } from '../../connection/find-machine.ts';
-import { chosenLogin } from '../../connection/logins.ts';
-import { parsePort, sshCommandArguments } from '../../connection/ssh-arguments.ts';
-import type { SshOptions } from '../../connection/ssh-arguments.ts';
-import { savedSshDestination } from '../../connection/ssh-destinations.ts';
-import { shortId } from '../../output/machine-label.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import type { EndpointOptions } from '@muster/cli-base/connection/endpoint-option';
+import {
+  findMachine,
+  machinesWithName,
+  matchesMachine,
+} from '@muster/cli-base/connection/find-machine';
+import { chosenLogin } from '@muster/cli-base/connection/logins';
+import { parsePort, sshCommandArguments } from '@muster/cli-base/connection/ssh-arguments';
+import type { SshOptions } from '@muster/cli-base/connection/ssh-arguments';
+import { savedSshDestination } from '@muster/cli-base/connection/ssh-destinations';
+import { shortId } from '@muster/cli-base/output/machine-label';
 
 interface Options {
   readonly machine?: string;

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import { messageOf, parseTimeSpan, parseUpdateWindow, updatesCommand } from '@muster/core';
 import type { PackageAction, PackageSkipRequest, UpdateGroupPatch } from '@muster/protocol';
-import { UsageError } from '../../args/errors.ts';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { textFormatOption, printData } from '../../output/print-data.ts';
-import type { OutputOptions } from '../../output/print-data.ts';
-import type { Terminal } from '../../output/terminal.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { textFormatOption, printData } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
+import type { Terminal } from '@muster/cli-base/output/terminal';
 import { downtimeLines } from '../../updates/downtime-lines.ts';
 import { listSkippedVersions } from '../../updates/package-lines.ts';
 import { releaseAdvice } from '../../updates/release-lines.ts';

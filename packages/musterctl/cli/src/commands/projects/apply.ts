@@ -1,6 +1,6 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import type { CommandContext } from '../../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { applyDirectories } from '../../projects/apply-directories.ts';
 import { withApplyOptions, withDirectoryArguments } from '../../projects/project-options.ts';
 import type { ApplyOptions } from '../../projects/project-options.ts';

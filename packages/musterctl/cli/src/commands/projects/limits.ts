@@ -13,13 +13,13 @@ import { formatPortSpan, projectNamePrefix } from '@muster/core/confinement';
 import type { PortSpan } from '@muster/core/confinement';
 import { hostInEnvironment } from '@muster/core/routes';
 import type { ProjectLimitsBody, LimitsRequest, LimitsWrittenBody } from '@muster/protocol';
-import { UsageError } from '../../args/errors.ts';
-import { parseCount } from '../../args/option-values.ts';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { parseCount } from '@muster/cli-base/args/option-values';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import { textFormatOption } from '../../output/print-data.ts';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 
 type Row = ProjectLimitsBody['limits'][number];
 

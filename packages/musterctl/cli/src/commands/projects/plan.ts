@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { exitStatus, ExitStatusError, CommandFailedError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { labelAndEscape } from '../../output/machine-label.ts';
-import { printData } from '../../output/print-data.ts';
+import { exitStatus, ExitStatusError, CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { labelAndEscape } from '@muster/cli-base/output/machine-label';
+import { printData } from '@muster/cli-base/output/print-data';
 import { stuckRolloutMessage } from '../../projects/failure-logs.ts';
 import { fetchPlan, printPlan, printPlanRefusals } from '../../projects/plan-project.ts';
 import { readDesiredProject } from '../../projects/project-change.ts';

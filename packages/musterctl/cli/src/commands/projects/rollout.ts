@@ -3,16 +3,21 @@ import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { nullOnErrorCode } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
-import { CommandFailedError, exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
-import { parseProjectName } from '../../args/option-values.ts';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { machineLabeler } from '../../output/machine-label.ts';
-import { textFormatOption, printData } from '../../output/print-data.ts';
-import type { OutputOptions } from '../../output/print-data.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { createUnitReporter, waitTimeoutMs } from '../../progress/change-options.ts';
-import type { WaitOptions } from '../../progress/poll-operation.ts';
+import {
+  CommandFailedError,
+  exitStatus,
+  ExitStatusError,
+  UsageError,
+} from '@muster/cli-base/args/errors';
+import { parseProjectName } from '@muster/cli-base/args/option-values';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { machineLabeler } from '@muster/cli-base/output/machine-label';
+import { textFormatOption, printData } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
+import type { Terminal } from '@muster/cli-base/output/terminal';
+import { createUnitReporter, waitTimeoutMs } from '@muster/cli-base/progress/change-options';
+import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
 import { applyProject, followRollout } from '../../projects/apply-project.ts';
 import { FailureLogCache } from '../../projects/failure-logs.ts';
 import { nullLineMapper } from '../../projects/located-plan.ts';

@@ -1,8 +1,8 @@
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { UsageError } from '../../args/errors.ts';
-import { parseProjectName } from '../../args/option-values.ts';
-import type { CommandContext } from '../../connection/context.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { parseProjectName } from '@muster/cli-base/args/option-values';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { withEnvironmentOptions } from '../../environments/environment-options.ts';
 import { withPlanOptions } from '../../projects/project-options.ts';
 import { withSyncOptions } from '../../sync/sync-options.ts';

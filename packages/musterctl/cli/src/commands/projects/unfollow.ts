@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
 import { escapeControls } from '@muster/core';
-import { CommandFailedError } from '../../args/errors.ts';
-import { parseProjectName } from '../../args/option-values.ts';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { parseProjectName } from '@muster/cli-base/args/option-values';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 
 export function defineUnfollowVerb(verb: Command, context: CommandContext): void {
   verb

@@ -2,12 +2,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import { escapeControls } from '@muster/core';
 import type { BackupStorageBody } from '@muster/protocol';
-import { CommandFailedError } from '../../args/errors.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readResticEnv } from '../../backups/read-restic-env.ts';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { textFormatOption } from '../../output/print-data.ts';
-import { ageText, formatLocalDateTime } from '../../output/time-text.ts';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import { ageText, formatLocalDateTime } from '@muster/cli-base/output/time-text';
 
 const pollMs = 500;
 

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { collectRepeatedOption } from '../../args/option-values.ts';
+import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
 import type { BackupOptions } from '../../backups/save-backup.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { textFormatOption } from '../../output/print-data.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 
 export function defineBackupVerb(verb: Command, context: CommandContext): void {
   verb

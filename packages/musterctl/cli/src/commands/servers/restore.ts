@@ -1,14 +1,14 @@
 import { resolve } from 'node:path';
 import type { Command } from 'commander';
 import type { RecoverRequest, RestoreRequest } from '@muster/core/recovery';
-import { UsageError } from '../../args/errors.ts';
-import { collectRepeatedOption } from '../../args/option-values.ts';
-import { addTrialOptions, trialProjects } from '../../args/trial-options.ts';
-import type { TrialOptions } from '../../args/trial-options.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { spawnMusterdSetup } from '../../connection/run-setup.ts';
-import { yesOption } from '../../output/confirm.ts';
-import { textFormatOption } from '../../output/print-data.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { collectRepeatedOption } from '@muster/cli-base/args/option-values';
+import { addTrialOptions, trialProjects } from '@muster/cli-base/args/trial-options';
+import type { TrialOptions } from '@muster/cli-base/args/trial-options';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { spawnMusterdSetup } from '@muster/cli-base/connection/run-setup';
+import { yesOption } from '@muster/cli-base/output/confirm';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 
 interface Options extends TrialOptions {
   readonly address?: string;

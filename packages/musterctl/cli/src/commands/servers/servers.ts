@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import type { EtcdMaintenanceBody } from '@muster/protocol';
-import { CommandFailedError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { ListOptions } from '../../lists/list.ts';
-import { pollOperationOrThrow } from '../../progress/poll-operation.ts';
+import { pollOperationOrThrow } from '@muster/cli-base/progress/poll-operation';
 import { serverColumns, serverTableNotes } from '../../servers/server-table.ts';
 
 export function defineServersVerb(servers: Command, context: CommandContext): void {

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import type { CommandContext } from '../../connection/context.ts';
-import { spawnMusterdSetup } from '../../connection/run-setup.ts';
-import { yesOption } from '../../output/confirm.ts';
-import { textFormatOption } from '../../output/print-data.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { spawnMusterdSetup } from '@muster/cli-base/connection/run-setup';
+import { yesOption } from '@muster/cli-base/output/confirm';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
 
 export function defineSetAddressVerb(verb: Command, context: CommandContext): void {
   verb

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { CommandContext } from '../../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { defineSetupVerb } from './setup.ts';
 
 function parse(...words: string[]): void {

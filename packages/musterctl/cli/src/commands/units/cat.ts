@@ -1,9 +1,9 @@
 import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
-import { CommandFailedError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { textFormatOption, printData } from '../../output/print-data.ts';
-import type { OutputOptions } from '../../output/print-data.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { textFormatOption, printData } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
 import { fetchUnitOrTemplate } from '../../units/group-names.ts';
 
 export function defineCatVerb(verb: Command, context: CommandContext): void {

@@ -1,17 +1,17 @@
 import { isUnitGlob } from '@muster/project-files';
 import type { Command } from 'commander';
-import { alreadyReportedError, UsageError } from '../../args/errors.ts';
-import { parseProjectName } from '../../args/option-values.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { confirm, yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { shortNameList } from '../../output/fold-names.ts';
+import { alreadyReportedError, UsageError } from '@muster/cli-base/args/errors';
+import { parseProjectName } from '@muster/cli-base/args/option-values';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { confirm, yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { shortNameList } from '@muster/cli-base/output/fold-names';
 import {
   createUnitReporter,
   waitTimeoutMs,
   withUnitWaitOptions,
-} from '../../progress/change-options.ts';
-import type { UnitWaitOptions } from '../../progress/change-options.ts';
+} from '@muster/cli-base/progress/change-options';
+import type { UnitWaitOptions } from '@muster/cli-base/progress/change-options';
 import { applyProject } from '../../projects/apply-project.ts';
 import { printNextSyncNotes } from '../../projects/follow-notes.ts';
 import { nullLineMapper } from '../../projects/located-plan.ts';
@@ -20,7 +20,7 @@ import {
   splitWaitedAndTriggered,
   throwOnConflicts,
 } from '../../units/change-units.ts';
-import { restoreHoldNotice } from '../../progress/wait-for-hold.ts';
+import { restoreHoldNotice } from '@muster/cli-base/progress/wait-for-hold';
 import { printLeftoverDataNotice, printManualChangeNotice } from '../../units/notices.ts';
 import type { SelectableUnit } from '../../units/select-units.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';

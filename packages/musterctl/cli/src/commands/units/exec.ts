@@ -1,8 +1,8 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { unitNameOf } from '@muster/project-files';
-import type { CommandContext } from '../../connection/context.ts';
-import { machineArgHelp } from '../../connection/find-machine.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { machineArgHelp } from '@muster/cli-base/connection/find-machine';
 import { runInUnit } from './run.ts';
 import type { RunOptions } from './run.ts';
 

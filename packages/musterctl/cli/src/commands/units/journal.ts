@@ -6,22 +6,22 @@ import type { ApiClient, JournalOptions } from '@muster/client';
 import { knowsFeature, parseTimeSpan, realTimer } from '@muster/core';
 import { journalPositionAfter, journalPriorityPattern } from '@muster/protocol';
 import type { JournalLine, JournalPosition, MergedJournalRequest } from '@muster/protocol';
-import { CommandFailedError, UsageError } from '../../args/errors.ts';
-import { expandBraces } from '../../args/expand-braces.ts';
-import { collectRepeatedOption, parseCount } from '../../args/option-values.ts';
-import { isUnavailableError } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachineWithoutEtcd, machineArgHelp } from '../../connection/find-machine.ts';
-import { followJournal } from '../../connection/follow-journal.ts';
-import { hostNameRefresher } from '../../connection/host-names.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import { expandBraces } from '@muster/cli-base/args/expand-braces';
+import { collectRepeatedOption, parseCount } from '@muster/cli-base/args/option-values';
+import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findMachineWithoutEtcd, machineArgHelp } from '@muster/cli-base/connection/find-machine';
+import { followJournal } from '@muster/cli-base/connection/follow-journal';
+import { hostNameRefresher } from '@muster/cli-base/connection/host-names';
 import {
   formatJournalEntry,
   mergedJournalFormats,
   missingJournalMessage,
-} from '../../output/journal-lines.ts';
-import { machineLabel, shortId } from '../../output/machine-label.ts';
-import { formatTable } from '../../output/table.ts';
-import { runInterruptibly } from '../../progress/until-interrupted.ts';
+} from '@muster/cli-base/output/journal-lines';
+import { machineLabel, shortId } from '@muster/cli-base/output/machine-label';
+import { formatTable } from '@muster/cli-base/output/table';
+import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
 import { rethrowExplained } from '../../units/down-units.ts';
 import { resolveGroupNames, resolveLiteralName } from '../../units/group-names.ts';
 import type { ResolvedName } from '../../units/group-names.ts';

@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
 import type { TimersBody } from '@muster/protocol';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import { machineLabel } from '../../output/machine-label.ts';
-import { ageText, formatLocalDateTime } from '../../output/time-text.ts';
+import { machineLabel } from '@muster/cli-base/output/machine-label';
+import { ageText, formatLocalDateTime } from '@muster/cli-base/output/time-text';
 import { expandBareNames } from '../../units/group-names.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 

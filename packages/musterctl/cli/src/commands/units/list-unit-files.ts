@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import { desiredStates, expandSpecifiers, parseUnitName } from '@muster/core';
 import type { UnitBody } from '@muster/protocol';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import {
   fetchMachinesForList,
   parseStateFilter,
@@ -11,7 +11,7 @@ import {
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { chooseColumns, printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import { machineLabeler } from '../../output/machine-label.ts';
+import { machineLabeler } from '@muster/cli-base/output/machine-label';
 import { expandBareNames } from '../../units/group-names.ts';
 import { filterByUnit } from '../../units/select-units.ts';
 

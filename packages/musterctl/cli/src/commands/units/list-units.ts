@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
 import type { ApiClient } from '@muster/client';
 import type { UnitStatesBody } from '@muster/protocol';
-import { assertFreshResponse } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import { misspeltStateWarnings, withUnitFilters } from '../../lists/list-filters.ts';
 import { printList, withListOptions } from '../../lists/list.ts';
 import {

@@ -1,5 +1,5 @@
 // suite: nightly
-import { fitToScreenHeight } from '../../output/live-screen.ts';
+import { fitToScreenHeight } from '@muster/cli-base/output/live-screen';
 import { m1, m2, simple, useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
 

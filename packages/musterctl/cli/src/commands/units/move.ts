@@ -4,17 +4,21 @@ import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import { describeDownload } from '@muster/core/files';
-import { CommandFailedError, UsageError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachine, hostnameResolver, machineArgHelp } from '../../connection/find-machine.ts';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import {
+  findMachine,
+  hostnameResolver,
+  machineArgHelp,
+} from '@muster/cli-base/connection/find-machine';
 import { carryOutDataOperation } from '../../data-operations/carry-out.ts';
-import { confirm, yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { withMachineLabels } from '../../output/machine-label.ts';
-import { textFormatOption } from '../../output/print-data.ts';
-import { createUnitReporter, waitTimeoutMs } from '../../progress/change-options.ts';
-import type { WaitOptions } from '../../progress/poll-operation.ts';
-import { waitForMove } from '../../progress/wait-for-move.ts';
+import { confirm, yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { withMachineLabels } from '@muster/cli-base/output/machine-label';
+import { textFormatOption } from '@muster/cli-base/output/print-data';
+import { createUnitReporter, waitTimeoutMs } from '@muster/cli-base/progress/change-options';
+import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
+import { waitForMove } from '@muster/cli-base/progress/wait-for-move';
 import { printLastHealthyVersionNotice } from '../../units/notices.ts';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 

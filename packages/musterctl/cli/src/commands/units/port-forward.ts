@@ -6,11 +6,11 @@ import { forwardSocket } from '@muster/client';
 import type { ExecFrameChannel } from '@muster/client';
 import { escapeControls, messageOf } from '@muster/core';
 import { unitNameOf } from '@muster/project-files';
-import { CommandFailedError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
-import { parsePort } from '../../connection/ssh-arguments.ts';
-import { untilInterrupted } from '../../progress/until-interrupted.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findMachine, machineArgHelp } from '@muster/cli-base/connection/find-machine';
+import { parsePort } from '@muster/cli-base/connection/ssh-arguments';
+import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';
 
 interface Options {
   readonly machine?: string;

@@ -1,9 +1,9 @@
 import type { Command } from 'commander';
-import { UsageError } from '../../args/errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachines, withMachineOption } from '../../connection/find-machine.ts';
-import { withUnitWaitOptions } from '../../progress/change-options.ts';
-import type { UnitWaitOptions } from '../../progress/change-options.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findMachines, withMachineOption } from '@muster/cli-base/connection/find-machine';
+import { withUnitWaitOptions } from '@muster/cli-base/progress/change-options';
+import type { UnitWaitOptions } from '@muster/cli-base/progress/change-options';
 import { stopUnloadOrRestart } from '../../units/change-units.ts';
 import type { UnitRequestOrSkip } from '../../units/change-units.ts';
 import type { SelectableUnit } from '../../units/select-units.ts';

@@ -2,16 +2,16 @@ import path from 'node:path';
 import { unitNameOf } from '@muster/project-files';
 import type { Command } from 'commander';
 import { parseUnitName } from '@muster/core';
-import { UsageError } from '../../args/errors.ts';
-import { parseCount } from '../../args/option-values.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { confirm, yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
+import { UsageError } from '@muster/cli-base/args/errors';
+import { parseCount } from '@muster/cli-base/args/option-values';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { confirm, yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
 import {
   createUnitReporter,
   waitTimeoutMs,
   withUnitWaitOptions,
-} from '../../progress/change-options.ts';
+} from '@muster/cli-base/progress/change-options';
 import { splitWaitedAndTriggered, throwOnConflicts } from '../../units/change-units.ts';
 import { fetchUnitOrTemplate } from '../../units/group-names.ts';
 import {

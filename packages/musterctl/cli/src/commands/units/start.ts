@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import type { CommandContext } from '../../connection/context.ts';
+import type { CommandContext } from '@muster/cli-base/connection/context';
 import {
   createUnitReporter,
   withReportFormatOption,
   withUnitWaitOptions,
-} from '../../progress/change-options.ts';
-import type { UnitReportOptions } from '../../progress/change-options.ts';
+} from '@muster/cli-base/progress/change-options';
+import type { UnitReportOptions } from '@muster/cli-base/progress/change-options';
 import { throwOnConflicts } from '../../units/change-units.ts';
 import { printPlacementDryRun } from '../../units/placement-dry-run.ts';
 import { loadOrStartUnits, submitUnits } from '../../units/submit-units.ts';

@@ -13,26 +13,26 @@ import { describeDownload } from '@muster/core/files';
 import { keptCopyNote } from '@muster/core/recovery';
 import { unitNameOf } from '@muster/project-files';
 import type { RescheduleFailuresBody, UnitDetailBody, UnitStateBody } from '@muster/protocol';
-import { exitStatus, ExitStatusError, UsageError } from '../../args/errors.ts';
-import { assertFreshResponse, isUnavailableError } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { findMachine, machineArgHelp } from '../../connection/find-machine.ts';
+import { exitStatus, ExitStatusError, UsageError } from '@muster/cli-base/args/errors';
+import { assertFreshResponse, isUnavailableError } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { findMachine, machineArgHelp } from '@muster/cli-base/connection/find-machine';
 import { templateSummaryLine } from '../../lists/unit-groups.ts';
 import { isServingAndHealthy } from '../../lists/unit-rows.ts';
-import { dataBackupLines, dataBackupText } from '../../output/backup-lines.ts';
-import { notSetUpLine } from '../../output/checklist-lines.ts';
+import { dataBackupLines, dataBackupText } from '@muster/cli-base/output/backup-lines';
+import { notSetUpLine } from '@muster/cli-base/output/checklist-lines';
 import {
   clusterProblemLines,
   problemHeadlines,
   withMachineArguments,
   withoutConsequences,
-} from '../../output/problem-lines.ts';
-import { clusterStatusLines } from '../../output/cluster-lines.ts';
-import { withMachineLabels } from '../../output/machine-label.ts';
-import { textFormatOption, printData } from '../../output/print-data.ts';
-import type { OutputOptions } from '../../output/print-data.ts';
-import type { Terminal } from '../../output/terminal.ts';
-import { fetchProblemLogs } from '../../progress/problem-logs.ts';
+} from '@muster/cli-base/output/problem-lines';
+import { clusterStatusLines } from '@muster/cli-base/output/cluster-lines';
+import { withMachineLabels } from '@muster/cli-base/output/machine-label';
+import { textFormatOption, printData } from '@muster/cli-base/output/print-data';
+import type { OutputOptions } from '@muster/cli-base/output/print-data';
+import type { Terminal } from '@muster/cli-base/output/terminal';
+import { fetchProblemLogs } from '@muster/cli-base/progress/problem-logs';
 import type { ProjectStatus } from '../../projects/project-status.ts';
 import { followedProjectLine, unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
 import { describePendingUnit, describeMissingMachine } from '../../units/down-units.ts';

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
 import { nullIfUnsupported } from '@muster/client';
 import type { UnitWriteRequest } from '@muster/protocol';
-import type { ProgramName } from '../../args/program-name.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { confirm, yesOption } from '../../output/confirm.ts';
-import type { ConfirmOptions } from '../../output/confirm.ts';
-import { withUnitWaitOptions } from '../../progress/change-options.ts';
-import type { UnitWaitOptions } from '../../progress/change-options.ts';
+import type { ProgramName } from '@muster/cli-base/args/program-name';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { confirm, yesOption } from '@muster/cli-base/output/confirm';
+import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
+import { withUnitWaitOptions } from '@muster/cli-base/progress/change-options';
+import type { UnitWaitOptions } from '@muster/cli-base/progress/change-options';
 import { stopUnloadOrRestart } from '../../units/change-units.ts';
 import type { UnitRequestOrSkip } from '../../units/change-units.ts';
 import { stopResumesChangeWarning } from '../../units/notices.ts';

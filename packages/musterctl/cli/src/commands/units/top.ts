@@ -14,17 +14,17 @@ import {
 } from '@muster/core';
 import type { CopyUsage } from '@muster/core';
 import type { UsageBody, UsageQuery } from '@muster/protocol';
-import { CommandFailedError } from '../../args/errors.ts';
-import { isUnavailableError } from '../../connection/api-errors.ts';
-import type { CommandContext } from '../../connection/context.ts';
-import { withMachineOption } from '../../connection/find-machine.ts';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
+import type { CommandContext } from '@muster/cli-base/connection/context';
+import { withMachineOption } from '@muster/cli-base/connection/find-machine';
 import { fetchMachinesForList } from '../../lists/list-filters.ts';
 import type { FilterOptions } from '../../lists/list-filters.ts';
 import { printList, tableLines, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
-import type { LiveScreen } from '../../output/live-screen.ts';
-import { machineLabel } from '../../output/machine-label.ts';
-import { untilInterrupted } from '../../progress/until-interrupted.ts';
+import type { LiveScreen } from '@muster/cli-base/output/live-screen';
+import { machineLabel } from '@muster/cli-base/output/machine-label';
+import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';
 import { lookUpGroupNames } from '../../units/group-names.ts';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';
 

@@ -1,6 +1,6 @@
 import { unitNameOf } from '@muster/project-files';
-import { expandBraces } from '../../args/expand-braces.ts';
-import { formatTable } from '../../output/table.ts';
+import { expandBraces } from '@muster/cli-base/args/expand-braces';
+import { formatTable } from '@muster/cli-base/output/table';
 import { filterByUnit, selectUnits } from '../../units/select-units.ts';
 
 test.each<[string, string, string[]]>([

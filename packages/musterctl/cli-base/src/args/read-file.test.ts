@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { readFileWithLimit } from '@muster/project-files';
 import { readTlsFiles } from '../connection/endpoint-option.ts';
-import { readUnitFile } from '../units/read-unit-file.ts';
+import { readUnitFile } from '../../../cli/src/units/read-unit-file.ts';
 
 test('a file is read up to exactly its limit', () => {
   const whole = readFileSync(__filename);

@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Command } from 'commander';
-import { verbHelp } from '../help/help.ts';
+import { verbHelp } from '../../../cli/src/help/help.ts';
 import type { Terminal } from '../output/terminal.ts';
-import { defineProgram } from '../program.ts';
-import { verbs as allVerbs } from '../verbs.ts';
+import { defineProgram } from '../../../cli/src/program.ts';
+import { verbs as allVerbs } from '../../../cli/src/verbs.ts';
 import { normalizeArguments } from './normalize-arguments.ts';
 import { programNameOf } from './program-name.ts';
 import type { ProgramName } from './program-name.ts';

@@ -1,4 +1,4 @@
-import { simple, useCliCluster } from '../testing/cli-cluster.ts';
+import { simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 import type { ProgramName } from '../args/program-name.ts';
 
 const cli = useCliCluster();

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import { verbs } from '../verbs.ts';
+import { verbs } from '../../../cli/src/verbs.ts';
 import { unknownVerbError } from './unknown-verb.ts';
 
 const program = new Command();

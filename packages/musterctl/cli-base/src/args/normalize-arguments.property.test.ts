@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import fc from 'fast-check';
 import type { Terminal } from '../output/terminal.ts';
-import { defineProgram } from '../program.ts';
+import { defineProgram } from '../../../cli/src/program.ts';
 import { UsageError } from './errors.ts';
 import { normalizeArguments } from './normalize-arguments.ts';
 

@@ -1,5 +1,5 @@
-import { m1, simple, useCliCluster } from '../testing/cli-cluster.ts';
-import type { Ended } from '../testing/cli-cluster.ts';
+import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
+import type { Ended } from '../../../cli/src/testing/cli-cluster.ts';
 
 const cli = useCliCluster();
 const musterctl = (...args: string[]): Promise<Ended> => cli().musterctl(...args);

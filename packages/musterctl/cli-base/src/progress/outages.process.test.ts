@@ -1,7 +1,7 @@
 import { recordVersion } from '@muster/core';
 import { until } from '../../../../registry/src/testing/fixture.ts';
-import { m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
-import { Following } from '../testing/following.ts';
+import { m1, m2, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
+import { Following } from '../../../cli/src/testing/following.ts';
 
 const cli = useCliCluster();
 const warning = /^warning: [^\n]*musterd[^\n]*; waiting on\n/;

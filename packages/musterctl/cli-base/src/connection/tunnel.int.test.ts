@@ -9,9 +9,9 @@ import type { AddressInfo, Server } from 'node:net';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { makeTls } from '../../../../api/src/testing/make-tls.ts';
-import { m1, simple, useCliCluster } from '../testing/cli-cluster.ts';
-import type { Ended } from '../testing/cli-cluster.ts';
-import { TestSshd, waitUntil } from '../testing/sshd.ts';
+import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
+import type { Ended } from '../../../cli/src/testing/cli-cluster.ts';
+import { TestSshd, waitUntil } from '../../../cli/src/testing/sshd.ts';
 import { freePort } from '../../../../registry/src/testing/free-port.ts';
 
 jest.setTimeout(120_000);
