@@ -79,10 +79,14 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
     packages: `${core} client project-files protocol trust`,
     libraries: 'commander yaml',
   },
-  cli: {
-    packages: `${core} cli-base/* client cluster-backup data files project-files
-      project-files/read-compose protocol systemd/analyze trust`,
+  artifacts: {
+    packages: `${core} cli-base/* client files project-files protocol`,
     libraries: 'commander diff ignore tar/*',
+  },
+  cli: {
+    packages: `${core} artifacts/* cli-base/* client cluster-backup data project-files
+      project-files/read-compose protocol systemd/analyze trust`,
+    libraries: 'commander ignore tar/*',
   },
   web: {
     packages: 'core core/browser protocol',

@@ -28,7 +28,8 @@ const order: Readonly<Record<string, string>> = {
   daemon: 'service-manager presence reload',
   'project-files': 'disk directory environments compose',
   'cli-base': 'args output connection progress',
-  cli: 'help files builds environments compose file-changes units runs data-operations projects sync updates servers backups setup lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
+  artifacts: 'files builds environments compose file-changes',
+  cli: 'help units runs data-operations projects sync updates servers backups setup lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
   web: 'model live parts views',
 };
 

@@ -5,7 +5,7 @@ import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
 import { InterruptedError, CommandFailedError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { storeAfterBundleUpload } from '../files/files-resolver.ts';
+import { storeAfterBundleUpload } from '@muster/artifacts/files/files-resolver';
 import { confirm } from '@muster/cli-base/output/confirm';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import { labelAndEscape } from '@muster/cli-base/output/machine-label';

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { tryOrNull } from '@muster/core';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { download } from '../files/download.ts';
-import { FileSourceError } from '../files/local-bundle.ts';
-import { SpoolFile } from '../files/spool.ts';
-import { TransferProgress } from '../files/transfer-progress.ts';
+import { download } from '@muster/artifacts/files/download';
+import { FileSourceError } from '@muster/artifacts/files/local-bundle';
+import { SpoolFile } from '@muster/artifacts/files/spool';
+import { TransferProgress } from '@muster/artifacts/files/transfer-progress';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { knownNpmFor, nodePackages, npmRegistry, tarballUrl, versionNumbers } from './node-pin.ts';
 import type { NodePin, PinnedPackage } from './node-pin.ts';

@@ -1,5 +1,8 @@
 import type { ProjectPlanBody, PlannedUnitChangeBody } from '@muster/protocol';
-import type { BundleChange, BundleDigestPair } from '../file-changes/compare-bundles.ts';
+import type {
+  BundleChange,
+  BundleDigestPair,
+} from '@muster/artifacts/file-changes/compare-bundles';
 
 /** A position in the user's files. */
 interface PlanFileLocation {

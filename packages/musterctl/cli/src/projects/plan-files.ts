@@ -2,8 +2,8 @@ import { getOrCreate, tryParseUnitFile, templateOf } from '@muster/core';
 import { xFilesSectionName, mayHaveBundles, readBundleLine } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import type { BundleDigestPair } from '../file-changes/compare-bundles.ts';
-import type { PlanBundleSources } from '../file-changes/read-changes.ts';
+import type { BundleDigestPair } from '@muster/artifacts/file-changes/compare-bundles';
+import type { PlanBundleSources } from '@muster/artifacts/file-changes/read-changes';
 import type { UnitChangeWithPath, PlanWithLocations } from './located-plan.ts';
 
 /** The timeout for fetching file diffs. It is short, because an undo may be an emergency. */
@@ -28,7 +28,7 @@ export async function withFileChanges(
   });
   const pairs = changes.flatMap(({ trees = [] }) => trees);
   if (pairs.length === 0) return plan;
-  const { readBundleChanges } = await import('../file-changes/read-changes.ts');
+  const { readBundleChanges } = await import('@muster/artifacts/file-changes/read-changes');
   const signal = AbortSignal.timeout(detailsMs);
   return { ...plan, changes, trees: await readBundleChanges(pairs, { ...access, signal }) };
 }

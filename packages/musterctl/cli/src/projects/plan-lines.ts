@@ -1,8 +1,8 @@
 import { escapeControls, parseUnitName, pluralize, templateOf, templateOrName } from '@muster/core';
 import { xFilesSectionName } from '@muster/core/files';
-import { bundleChangeLines } from '../file-changes/change-lines.ts';
-import { bundlePairKey } from '../file-changes/compare-bundles.ts';
-import type { BundleChange } from '../file-changes/compare-bundles.ts';
+import { bundleChangeLines } from '@muster/artifacts/file-changes/change-lines';
+import { bundlePairKey } from '@muster/artifacts/file-changes/compare-bundles';
+import type { BundleChange } from '@muster/artifacts/file-changes/compare-bundles';
 import { foldInstanceNames, groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
 import { labelAndEscape, withMachineLabels } from '@muster/cli-base/output/machine-label';
 import { formatByteSize } from '@muster/cli-base/output/plain-text';

@@ -17,13 +17,13 @@ import type {
 } from '@muster/project-files';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
-import type { BuildRequest, ProjectBuild } from '../builds/project-build.ts';
-import { pinQuadletImages } from '../compose/unit-images.ts';
+import type { BuildRequest, ProjectBuild } from '@muster/artifacts/builds/project-build';
+import { pinQuadletImages } from '@muster/artifacts/compose/unit-images';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { assertProtectedLikeProduction } from '../environments/check-cluster.ts';
-import { findEnvironmentProblems } from '../environments/environment-problems.ts';
-import { XFilesDigestWriter } from '../files/files-resolver.ts';
-import type { FileSourceOptions } from '../files/source-reader.ts';
+import { assertProtectedLikeProduction } from '@muster/artifacts/environments/check-cluster';
+import { findEnvironmentProblems } from '@muster/artifacts/environments/environment-problems';
+import { XFilesDigestWriter } from '@muster/artifacts/files/files-resolver';
+import type { FileSourceOptions } from '@muster/artifacts/files/source-reader';
 import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
 import { unknownLocation } from './located-plan.ts';
 import type { SourceLineMapper } from './located-plan.ts';
@@ -88,7 +88,8 @@ export async function readDeployment(
     const directory = await readUnitDirectories(paths, tree);
     let selected: Deployment = selectDeployment(directory, options, paths, tree);
     if (selected.units.some((unit) => dockerfileSourceOf(unit) !== null)) {
-      const { resolveDockerfileImages } = await import('../compose/dockerfile-images.ts');
+      const { resolveDockerfileImages } =
+        await import('@muster/artifacts/compose/dockerfile-images');
       const isCommit = source.origin !== undefined;
       selected = await resolveDockerfileImages(context, selected, { ...options, isCommit });
     }
@@ -106,7 +107,7 @@ export async function readDeployment(
     );
   // Other projects start faster without the YAML library.
   const { readComposeDirectory } = await import('@muster/project-files/read-compose');
-  const { prepareComposeDeployment } = await import('../compose/prepare-deployment.ts');
+  const { prepareComposeDeployment } = await import('@muster/artifacts/compose/prepare-deployment');
   const buildMode = source.origin === undefined ? 'build' : 'refuse';
   const { environment } = context;
   const read = (facts: ComposeClusterFacts) => {
@@ -155,7 +156,7 @@ export async function buildDesiredProject(
   const named = { ...directory, project };
   if (directory.build === undefined) return bindProject(named, flags, files, null);
 
-  const { ProjectBuild } = await import('../builds/project-build.ts');
+  const { ProjectBuild } = await import('@muster/artifacts/builds/project-build');
   // A sync would take the new output for the same commit to be a change by hand.
   const reuse = { rebuild: options.rebuild === true, allowsAnyRelease: origin !== undefined };
   const request = { ...directory.build, project, units, ...reuse };

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { parseCount, parseProjectName } from '@muster/cli-base/args/option-values';
-import { withEnvironmentOptions } from '../environments/environment-options.ts';
+import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
 import { yesOption } from '@muster/cli-base/output/confirm';
 import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
 import { textFormatOption } from '@muster/cli-base/output/print-data';

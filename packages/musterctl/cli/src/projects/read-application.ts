@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { dockerfileNames } from '../compose/build-context.ts';
+import { dockerfileNames } from '@muster/artifacts/compose/build-context';
 import { execLine, readIfPresent } from './application-files.ts';
 import type { Application, Choices } from './application-files.ts';
 import { containerCommand, readDockerfile } from './read-dockerfile.ts';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { succeeds } from '@muster/core';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { hasNpmToken } from '../files/content-checks.ts';
+import { hasNpmToken } from '@muster/artifacts/files/content-checks';
 import { execLine, readIfPresent, readPackageJson } from './application-files.ts';
 import type { Application, Choices, PackageJson } from './application-files.ts';
 import { readWantedNode } from './choose-node-pin.ts';

@@ -1,9 +1,17 @@
 import { posix } from 'node:path';
 import { describeFsError } from '@muster/project-files';
-import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from '../files/listing.ts';
-import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from '../files/listing.ts';
-import { MissingSourceError, FileSourceError } from '../files/local-bundle.ts';
-import { SpoolFile } from '../files/spool.ts';
+import {
+  emptySourceEntry,
+  ignoreFileName,
+  maxIgnoreFileBytes,
+} from '@muster/artifacts/files/listing';
+import type {
+  FileSourceEntry,
+  FileSourceListing,
+  FileSourceLocator,
+} from '@muster/artifacts/files/listing';
+import { MissingSourceError, FileSourceError } from '@muster/artifacts/files/local-bundle';
+import { SpoolFile } from '@muster/artifacts/files/spool';
 import { maxSymlinkTargetBytes } from './commit-tree.ts';
 import type { GitCommitFiles, GitTreeEntry } from './commit-tree.ts';
 import type { Git } from './git.ts';

@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
 import type { ApiClient } from '@muster/client';
 import type { ProjectsBody } from '@muster/protocol';
-import { readBuildVariables } from '../builds/build-variables.ts';
+import { readBuildVariables } from '@muster/artifacts/builds/build-variables';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 
 /** The variables on which the units of a commit depend. */

@@ -9,8 +9,11 @@ import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { importBundleUploader, storeAfterBundleUpload } from '../files/files-resolver.ts';
-import type { UploadContext } from '../files/upload-bundles.ts';
+import {
+  importBundleUploader,
+  storeAfterBundleUpload,
+} from '@muster/artifacts/files/files-resolver';
+import type { UploadContext } from '@muster/artifacts/files/upload-bundles';
 import { machineLabeler, withMachineLabels } from '@muster/cli-base/output/machine-label';
 import { printData } from '@muster/cli-base/output/print-data';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';

@@ -23,8 +23,8 @@ import {
   XFilesDigestWriter,
   importBundleUploader,
   storeAfterBundleUpload,
-} from '../files/files-resolver.ts';
-import type { LocalBundles } from '../files/local-bundle.ts';
+} from '@muster/artifacts/files/files-resolver';
+import type { LocalBundles } from '@muster/artifacts/files/local-bundle';
 import { createUnitReporter, waitTimeoutMs } from '@muster/cli-base/progress/change-options';
 import type { UnitWaitOptions } from '@muster/cli-base/progress/change-options';
 import { splitWaitedAndTriggered, throwOnConflicts } from './change-units.ts';

@@ -8,7 +8,7 @@ import { exactHostProblem } from '@muster/core/routes';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { withEnvironmentOptions } from '../../environments/environment-options.ts';
+import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { chooseNodePin, parseNodeVersion, updateNodePin } from '../../projects/choose-node-pin.ts';
 import { createPostgresFolder, updatePostgresFolder } from '../../projects/postgres-folder.ts';

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { withEnvironmentOptions } from '../../environments/environment-options.ts';
+import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
 import { withPlanOptions } from '../../projects/project-options.ts';
 import { withSyncOptions } from '../../sync/sync-options.ts';
 import type { SyncOptions } from '../../sync/sync-project.ts';

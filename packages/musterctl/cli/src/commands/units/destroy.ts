@@ -68,7 +68,7 @@ async function destroyProject(
   const request = { destroy: true, ...(forgetRuns === true && { forgetRuns }) };
   const change = { project, request, locator: nullLineMapper };
   await applyProject(context, change, { ...options, ...limit, output });
-  const { removeBuilds } = await import('../../builds/remove-builds.ts');
+  const { removeBuilds } = await import('@muster/artifacts/builds/remove-builds');
   await removeBuilds({ client: context.connect(), terminal: context.terminal }, project);
 }
 

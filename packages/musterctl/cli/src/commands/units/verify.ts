@@ -26,12 +26,12 @@ import type { CompanionUnit } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
-import type { ProjectBuild } from '../../builds/project-build.ts';
+import type { ProjectBuild } from '@muster/artifacts/builds/project-build';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { withEnvironmentOptions } from '../../environments/environment-options.ts';
-import { findEnvironmentProblems } from '../../environments/environment-problems.ts';
-import { XFilesDigestWriter } from '../../files/files-resolver.ts';
-import type { FileSourceOptions } from '../../files/source-reader.ts';
+import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
+import { findEnvironmentProblems } from '@muster/artifacts/environments/environment-problems';
+import { XFilesDigestWriter } from '@muster/artifacts/files/files-resolver';
+import type { FileSourceOptions } from '@muster/artifacts/files/source-reader';
 import { textFormatOption } from '@muster/cli-base/output/print-data';
 import { checkQuadlets } from '../../units/check-quadlets.ts';
 import { podmanNetworkWarnings } from '../../units/network-warnings.ts';
@@ -124,7 +124,7 @@ async function withoutDockerfiles(found: ReturnType<typeof findUnitSources>) {
   const units = found.sources.flatMap(({ merged }) => merged ?? []);
   if (units.every((unit) => dockerfileSourceOf(unit) === null)) return found;
   const { findDockerfileProblems, withUnbuiltImage } =
-    await import('../../compose/dockerfile-images.ts');
+    await import('@muster/artifacts/compose/dockerfile-images');
   const sources = found.sources.map((source) =>
     source.merged ? { ...source, merged: withUnbuiltImage(source.merged) } : source,
   );
@@ -141,7 +141,7 @@ async function findComposeSources(
   const layers = findComposeLayers(args, tree);
   if (layers === null) return null;
   const { readComposeDirectory } = await import('@muster/project-files/read-compose');
-  const { composeSourceLocator } = await import('../../compose/prepare-deployment.ts');
+  const { composeSourceLocator } = await import('@muster/artifacts/compose/prepare-deployment');
   const read = readComposeDirectory(layers, { ...options, tree, environment, buildMode: 'check' });
   // Incomplete units would add misleading findings.
   const sources = sourcesOfDirectory(read.problems.length === 0 ? read.units : []);
@@ -185,7 +185,7 @@ async function openBuild(
   files: FileSourceOptions,
 ): Promise<ProjectBuild | null> {
   if (settings === undefined) return null;
-  const builds = await import('../../builds/project-build.ts');
+  const builds = await import('@muster/artifacts/builds/project-build');
   const units = sources.flatMap(({ merged }) => merged ?? []);
   const request = { project: project ?? '', settings, layers, units, rebuild: false };
   return builds.ProjectBuild.open(request, files);

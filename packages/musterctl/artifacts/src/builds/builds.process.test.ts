@@ -4,7 +4,7 @@ import { mkdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { writeFiles } from '@muster/project-files/testing';
 import type { Files } from '@muster/project-files/testing';
-import { simple, useCliCluster } from '../testing/cli-cluster.ts';
+import { simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 // Nothing is built here. files/builds.lab.test.ts has real builds.
 

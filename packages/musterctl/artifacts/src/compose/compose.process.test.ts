@@ -1,5 +1,5 @@
 import { createApiClient } from '@muster/client';
-import { useCliCluster } from '../testing/cli-cluster.ts';
+import { useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 import { writeFiles } from '@muster/project-files/testing';
 
 jest.setTimeout(120_000);

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { chmodSync, existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createApiClient } from '@muster/client';
 import { writeFiles } from '@muster/project-files/testing';
-import { m1, useCliCluster } from '../testing/cli-cluster.ts';
+import { m1, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 jest.setTimeout(120_000);
 

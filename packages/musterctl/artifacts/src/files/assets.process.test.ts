@@ -10,7 +10,7 @@ import { sourcesWithDigests } from '@muster/core/files';
 import { VirtualClock } from '@muster/core/testing';
 import { writeFiles } from '@muster/project-files/testing';
 import { createExplainer } from '@muster/scheduler';
-import { m1, m2, simple, useCliCluster } from '../testing/cli-cluster.ts';
+import { m1, m2, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 // This cluster has no leader, so the tests complete the revisions. files/cluster.lab.test.ts has real ones.
 

@@ -1,6 +1,6 @@
 import { recordVersion } from '@muster/core';
 import { writeFiles } from '@muster/project-files/testing';
-import { m1, simple, useCliCluster } from '../testing/cli-cluster.ts';
+import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 jest.setTimeout(120_000);
 

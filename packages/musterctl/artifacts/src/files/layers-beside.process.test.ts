@@ -1,7 +1,7 @@
 import { createApiClient } from '@muster/client';
 import { bundlesNamedIn } from '@muster/core/files';
 import { writeFiles } from '@muster/project-files/testing';
-import { m1, simple, useCliCluster } from '../testing/cli-cluster.ts';
+import { m1, simple, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 jest.setTimeout(120_000);
 
