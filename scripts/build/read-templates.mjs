@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 
-const top = path.resolve(import.meta.dirname, '../../packages/musterctl/cli/templates');
+const top = path.resolve(import.meta.dirname, '../../packages/musterctl/new-project/templates');
 /** The shop has this script, because its folder has to work wherever it is copied. */
 const postgresScript = path.resolve(import.meta.dirname, '../../units/shop/db/postgres.sh');
 const replicatedPostgres = path.resolve(import.meta.dirname, '../../units/postgres');

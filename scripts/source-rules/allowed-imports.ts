@@ -83,9 +83,12 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
     packages: `${core} cli-base/* client files project-files protocol`,
     libraries: 'commander diff ignore tar/*',
   },
+  'new-project': {
+    packages: `${core} artifacts/* cli-base/* project-files`,
+  },
   cli: {
-    packages: `${core} artifacts/* cli-base/* client cluster-backup data project-files
-      project-files/read-compose protocol systemd/analyze trust`,
+    packages: `${core} artifacts/* cli-base/* client cluster-backup data new-project/*
+      project-files project-files/read-compose protocol systemd/analyze trust`,
     libraries: 'commander ignore tar/*',
   },
   web: {

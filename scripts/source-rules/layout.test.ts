@@ -29,6 +29,7 @@ const order: Readonly<Record<string, string>> = {
   'project-files': 'disk directory environments compose',
   'cli-base': 'args output connection progress',
   artifacts: 'files builds environments compose file-changes',
+  'new-project': '',
   cli: 'help units runs data-operations projects sync updates servers backups setup lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
   web: 'model live parts views',
 };

@@ -7,7 +7,7 @@ import { describeFsError, quoteWord } from '@muster/project-files';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { fillTemplateText, readTemplateFolder } from '../projects/stack-templates.ts';
+import { fillTemplateText, readTemplateFolder } from '@muster/new-project/stack-templates';
 import { installGitCommand } from './git.ts';
 import { sshServerOf, withHostKeys } from './host-keys.ts';
 import { passedSyncFlags } from './sync-options.ts';

@@ -1,7 +1,7 @@
 // suite: quick
 import { appendFileSync, existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { stackNames } from '../../projects/stack-templates.ts';
+import { stackNames } from '@muster/new-project/stack-templates';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
 import { writeFiles } from '@muster/project-files/testing';
@@ -25,7 +25,7 @@ const built = {
 };
 
 test('each folder of templates is known to the command', () => {
-  expect(readdirSync(path.join(__dirname, '../../../templates')).sort()).toEqual(
+  expect(readdirSync(path.join(__dirname, '../../../../new-project/templates')).sort()).toEqual(
     [...stackNames, 'parts', 'sync'].sort(),
   );
 });

@@ -10,18 +10,22 @@ import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { chooseNodePin, parseNodeVersion, updateNodePin } from '../../projects/choose-node-pin.ts';
-import { createPostgresFolder, updatePostgresFolder } from '../../projects/postgres-folder.ts';
-import { readApplication } from '../../projects/read-application.ts';
-import { setupNotes } from '../../projects/setup-notes.ts';
+import {
+  chooseNodePin,
+  parseNodeVersion,
+  updateNodePin,
+} from '@muster/new-project/choose-node-pin';
+import { createPostgresFolder, updatePostgresFolder } from '@muster/new-project/postgres-folder';
+import { readApplication } from '@muster/new-project/read-application';
+import { setupNotes } from '@muster/new-project/setup-notes';
 import {
   buildParts,
   databaseNames,
   fillStackTemplate,
   stackNames,
   templateFileMode,
-} from '../../projects/stack-templates.ts';
-import type { DatabaseName, StackTemplate } from '../../projects/stack-templates.ts';
+} from '@muster/new-project/stack-templates';
+import type { DatabaseName, StackTemplate } from '@muster/new-project/stack-templates';
 import type { NewSyncOptions } from '../../sync/sync-folder.ts';
 import { withSyncOptions } from '../../sync/sync-options.ts';
 

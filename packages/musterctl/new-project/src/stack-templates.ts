@@ -3,10 +3,10 @@ import { CommandFailedError } from '@muster/cli-base/args/errors';
 /** Set by the build: the result of `readTemplates` in scripts/build/read-templates.mjs. */
 declare const MUSTER_TEMPLATES: string | undefined;
 
-/** Each stack is a folder of packages/musterctl/cli/templates. */
+/** Each stack is a folder of packages/musterctl/new-project/templates. */
 export const stackNames = ['static', 'node', 'nextjs', 'django', 'php', 'binary', 'container'];
 
-/** Each database is a folder of packages/musterctl/cli/templates/parts. */
+/** Each database is a folder of packages/musterctl/new-project/templates/parts. */
 export const databaseNames = ['postgres', 'redis'] as const;
 export type DatabaseName = (typeof databaseNames)[number];
 const unitSuffixes: Record<DatabaseName, string> = { postgres: 'db', redis: 'redis' };
