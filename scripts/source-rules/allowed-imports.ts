@@ -86,10 +86,15 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   'new-project': {
     packages: `${core} artifacts/* cli-base/* project-files`,
   },
+  deploy: {
+    packages: `${core} artifacts/* cli-base/* client new-project/* project-files
+      project-files/read-compose protocol`,
+    libraries: 'commander ignore',
+  },
   cli: {
-    packages: `${core} artifacts/* cli-base/* client cluster-backup data new-project/*
+    packages: `${core} artifacts/* cli-base/* client cluster-backup data deploy/* new-project/*
       project-files project-files/read-compose protocol systemd/analyze trust`,
-    libraries: 'commander ignore tar/*',
+    libraries: 'commander tar/*',
   },
   web: {
     packages: 'core core/browser protocol',

@@ -30,7 +30,8 @@ const order: Readonly<Record<string, string>> = {
   'cli-base': 'args output connection progress',
   artifacts: 'files builds environments compose file-changes',
   'new-project': '',
-  cli: 'help units runs data-operations projects sync updates servers backups setup lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
+  deploy: 'projects sync',
+  cli: 'help units runs data-operations updates servers backups setup lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
   web: 'model live parts views',
 };
 

@@ -19,7 +19,7 @@ const otherTexts: Exceptions = {
   'project-files/directory/read-text.ts': [1, 'a pointer file of Git LFS'],
   'cli/setup/host-steps.ts': [1, 'a command line of ufw'],
   'cli/setup/ufw.ts': [1, 'a command line of ufw'],
-  'cli/sync/git.ts': [1, "git's errors"],
+  'deploy/sync/git.ts': [1, "git's errors"],
   'ingress/haproxy/commands.ts': [1, "HAProxy's answer to `show acl`"],
   'ingress/haproxy/config-file.ts': [1, 'a line for HAProxy, which only looks like a pattern'],
   'ingress/haproxy/tables.ts': [1, 'a line for HAProxy, which only looks like a pattern'],

@@ -1,6 +1,6 @@
 import type { ProjectApplyRequest } from '@muster/protocol';
-import { detectDrift } from '../../../../musterctl/cli/src/sync/drift.ts';
-import type { Drift } from '../../../../musterctl/cli/src/sync/drift.ts';
+import { detectDrift } from '../../../../musterctl/deploy/src/sync/drift.ts';
+import type { Drift } from '../../../../musterctl/deploy/src/sync/drift.ts';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 
 let cluster: ProjectCluster;

@@ -5,10 +5,13 @@ import { recordProjectSource, removeProjectSource } from '@muster/control/projec
 import { describeFollowedSource, recordVersion } from '@muster/core';
 import type { ProjectSourceRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
-import { nextSyncNotes } from '../../../../musterctl/cli/src/projects/follow-notes.ts';
-import type { ChangeByHand } from '../../../../musterctl/cli/src/projects/follow-notes.ts';
-import { isCommitUndone } from '../../../../musterctl/cli/src/sync/commit-variables.ts';
-import { assertOnlySync, recordSource } from '../../../../musterctl/cli/src/sync/record-source.ts';
+import { nextSyncNotes } from '../../../../musterctl/deploy/src/projects/follow-notes.ts';
+import type { ChangeByHand } from '../../../../musterctl/deploy/src/projects/follow-notes.ts';
+import { isCommitUndone } from '../../../../musterctl/deploy/src/sync/commit-variables.ts';
+import {
+  assertOnlySync,
+  recordSource,
+} from '../../../../musterctl/deploy/src/sync/record-source.ts';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 

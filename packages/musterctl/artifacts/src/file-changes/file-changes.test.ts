@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib';
 import { makeManifest, selectedFiles } from '@muster/core/files';
 import type { FileEntry, Manifest, ManifestEntry } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
-import { changedBundlePairs } from '../../../cli/src/projects/plan-files.ts';
+import { changedBundlePairs } from '@muster/deploy/projects/plan-files';
 import { bundleChangeLines } from './change-lines.ts';
 import { readBundleChanges } from './read-changes.ts';
 import type { PlanBundleSources } from './read-changes.ts';

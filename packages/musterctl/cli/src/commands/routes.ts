@@ -11,7 +11,7 @@ import { printList, withListOptions } from '../lists/list.ts';
 import type { Columns, ListOptions } from '../lists/list.ts';
 import { labelAndEscape, machineLabeler } from '@muster/cli-base/output/machine-label';
 import type { TableCell } from '@muster/cli-base/output/table';
-import { fetchTraffic, missingTrafficNotes } from '../projects/route-traffic.ts';
+import { fetchTraffic, missingTrafficNotes } from '@muster/deploy/projects/route-traffic';
 
 export function defineRoutesVerb(routes: Command, context: CommandContext): void {
   routes.description('list the ingress routes and their certificates');

@@ -6,9 +6,9 @@ import { bundleChangeLines } from '@muster/artifacts/file-changes/change-lines';
 import { bundlePairKey } from '@muster/artifacts/file-changes/compare-bundles';
 import { readBundleChanges } from '@muster/artifacts/file-changes/read-changes';
 import { groupInOrder, shortNameList } from '@muster/cli-base/output/fold-names';
-import { unknownLocation } from '../projects/located-plan.ts';
-import { optionChangeLines } from '../projects/option-lines.ts';
-import { changedBundlePairs } from '../projects/plan-files.ts';
+import { unknownLocation } from '@muster/deploy/projects/located-plan';
+import { optionChangeLines } from '@muster/deploy/projects/option-lines';
+import { changedBundlePairs } from '@muster/deploy/projects/plan-files';
 
 /*
  * The API does not return the files of a revision. It does plan an undo, which compares a revision

@@ -1,9 +1,9 @@
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { applyDirectories } from '../../projects/apply-directories.ts';
-import { withApplyOptions, withDirectoryArguments } from '../../projects/project-options.ts';
-import type { ApplyOptions } from '../../projects/project-options.ts';
+import { applyDirectories } from '@muster/deploy/projects/apply-directories';
+import { withApplyOptions, withDirectoryArguments } from '@muster/deploy/projects/project-options';
+import type { ApplyOptions } from '@muster/deploy/projects/project-options';
 
 export function defineApplyVerb(verb: Command, context: CommandContext): void {
   withApplyOptions(withDirectoryArguments(verb))

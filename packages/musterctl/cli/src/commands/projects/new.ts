@@ -26,8 +26,8 @@ import {
   templateFileMode,
 } from '@muster/new-project/stack-templates';
 import type { DatabaseName, StackTemplate } from '@muster/new-project/stack-templates';
-import type { NewSyncOptions } from '../../sync/sync-folder.ts';
-import { withSyncOptions } from '../../sync/sync-options.ts';
+import type { NewSyncOptions } from '@muster/deploy/sync/sync-folder';
+import { withSyncOptions } from '@muster/deploy/sync/sync-options';
 
 interface NewOptions extends NewSyncOptions {
   readonly project?: string;
@@ -114,7 +114,7 @@ async function writeSync(options: NewOptions, terminal: Terminal): Promise<strin
     throw new UsageError(`${given} is for applications, so leave it out of "new sync"`);
   if (url === undefined)
     throw new UsageError('name the repository, as in "new sync git@example.org:team/shop.git"');
-  const { addSyncUnits } = await import('../../sync/sync-folder.ts');
+  const { addSyncUnits } = await import('@muster/deploy/sync/sync-folder');
   return addSyncUnits(url, options, terminal);
 }
 

@@ -3,12 +3,12 @@ import { exitStatus, ExitStatusError, CommandFailedError } from '@muster/cli-bas
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { labelAndEscape } from '@muster/cli-base/output/machine-label';
 import { printData } from '@muster/cli-base/output/print-data';
-import { stuckRolloutMessage } from '../../projects/failure-logs.ts';
-import { fetchPlan, printPlan, printPlanRefusals } from '../../projects/plan-project.ts';
-import { readDesiredProject } from '../../projects/project-change.ts';
-import { withDirectoryArguments, withPlanOptions } from '../../projects/project-options.ts';
-import type { PlanOptions } from '../../projects/project-options.ts';
-import { withReaderFallback } from '../../projects/reader-client.ts';
+import { stuckRolloutMessage } from '@muster/deploy/projects/failure-logs';
+import { fetchPlan, printPlan, printPlanRefusals } from '@muster/deploy/projects/plan-project';
+import { readDesiredProject } from '@muster/deploy/projects/project-change';
+import { withDirectoryArguments, withPlanOptions } from '@muster/deploy/projects/project-options';
+import type { PlanOptions } from '@muster/deploy/projects/project-options';
+import { withReaderFallback } from '@muster/deploy/projects/reader-client';
 
 interface Options extends PlanOptions {
   readonly exitCode?: boolean;

@@ -18,17 +18,17 @@ import type { OutputOptions } from '@muster/cli-base/output/print-data';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { createUnitReporter, waitTimeoutMs } from '@muster/cli-base/progress/change-options';
 import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
-import { applyProject, followRollout } from '../../projects/apply-project.ts';
-import { FailureLogCache } from '../../projects/failure-logs.ts';
-import { nullLineMapper } from '../../projects/located-plan.ts';
-import { projectRequestFlags, withApplyOptions } from '../../projects/project-options.ts';
-import type { ApplyOptions } from '../../projects/project-options.ts';
+import { applyProject, followRollout } from '@muster/deploy/projects/apply-project';
+import { FailureLogCache } from '@muster/deploy/projects/failure-logs';
+import { nullLineMapper } from '@muster/deploy/projects/located-plan';
+import { projectRequestFlags, withApplyOptions } from '@muster/deploy/projects/project-options';
+import type { ApplyOptions } from '@muster/deploy/projects/project-options';
 import {
   projectTableLines,
   revisionHistoryLines,
   rolloutLines,
-} from '../../projects/rollout-lines.ts';
-import type { RolloutFormatOptions } from '../../projects/rollout-lines.ts';
+} from '@muster/deploy/projects/rollout-lines';
+import type { RolloutFormatOptions } from '@muster/deploy/projects/rollout-lines';
 import { waitForUnits } from '../../units/wait-for-units.ts';
 
 interface ShowOptions extends OutputOptions {

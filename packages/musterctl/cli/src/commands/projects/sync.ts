@@ -4,9 +4,9 @@ import { UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
-import { withPlanOptions } from '../../projects/project-options.ts';
-import { withSyncOptions } from '../../sync/sync-options.ts';
-import type { SyncOptions } from '../../sync/sync-project.ts';
+import { withPlanOptions } from '@muster/deploy/projects/project-options';
+import { withSyncOptions } from '@muster/deploy/sync/sync-options';
+import type { SyncOptions } from '@muster/deploy/sync/sync-project';
 
 export function defineGitSyncVerb(verb: Command, context: CommandContext): void {
   withSyncOptions(verb)
@@ -22,7 +22,7 @@ export function defineGitSyncVerb(verb: Command, context: CommandContext): void 
   withPlanOptions(withEnvironmentOptions(verb)).action(async (url: string) => {
     if (url === '') throw new UsageError('the URL is empty: name a repository');
     // Other verbs start faster without the modules that run git.
-    const { syncProjectFromGit } = await import('../../sync/sync-project.ts');
+    const { syncProjectFromGit } = await import('@muster/deploy/sync/sync-project');
     await syncProjectFromGit(context, { ...verb.optsWithGlobals<SyncOptions>(), url });
   });
 }

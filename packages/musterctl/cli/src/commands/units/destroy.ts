@@ -12,9 +12,9 @@ import {
   withUnitWaitOptions,
 } from '@muster/cli-base/progress/change-options';
 import type { UnitWaitOptions } from '@muster/cli-base/progress/change-options';
-import { applyProject } from '../../projects/apply-project.ts';
-import { printNextSyncNotes } from '../../projects/follow-notes.ts';
-import { nullLineMapper } from '../../projects/located-plan.ts';
+import { applyProject } from '@muster/deploy/projects/apply-project';
+import { printNextSyncNotes } from '@muster/deploy/projects/follow-notes';
+import { nullLineMapper } from '@muster/deploy/projects/located-plan';
 import {
   resolveUnitArguments,
   splitWaitedAndTriggered,

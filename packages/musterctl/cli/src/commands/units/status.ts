@@ -33,8 +33,8 @@ import { textFormatOption, printData } from '@muster/cli-base/output/print-data'
 import type { OutputOptions } from '@muster/cli-base/output/print-data';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { fetchProblemLogs } from '@muster/cli-base/progress/problem-logs';
-import type { ProjectStatus } from '../../projects/project-status.ts';
-import { followedProjectLine, unfinishedRolloutLine } from '../../projects/rollout-lines.ts';
+import type { ProjectStatus } from '@muster/deploy/projects/project-status';
+import { followedProjectLine, unfinishedRolloutLine } from '@muster/deploy/projects/rollout-lines';
 import { describePendingUnit, describeMissingMachine } from '../../units/down-units.ts';
 import type { MachineStatus } from '../../units/machine-status.ts';
 import { fetchUnitsIncludingKept, selectUnits } from '../../units/select-units.ts';
@@ -166,7 +166,7 @@ async function select(
   if (selection.missing.length === 0 || programName === 'fleetctl') return selection;
   // This code is loaded on demand, so that the status of a unit does not wait for it.
   const { resolveGroupNames } = await import('../../units/group-names.ts');
-  const { fetchProjectStatus } = await import('../../projects/project-status.ts');
+  const { fetchProjectStatus } = await import('@muster/deploy/projects/project-status');
   const known = units.map(({ name }) => name);
   const names = await resolveGroupNames(client, args, known);
   const named = names.filter(({ kind }) => kind === 'project');
@@ -240,15 +240,15 @@ async function showNamesakes(context: CommandContext, args: string[], { units }:
       .projects()
       .catch(() => null);
     if (!all?.projects.some(({ project }) => project === word)) continue;
-    const { fetchProjectStatus } = await import('../../projects/project-status.ts');
-    const { printProjectStatus } = await import('../../projects/print-project-status.ts');
+    const { fetchProjectStatus } = await import('@muster/deploy/projects/project-status');
+    const { printProjectStatus } = await import('@muster/deploy/projects/print-project-status');
     terminal.print('');
     await printProjectStatus(context, await fetchProjectStatus(context.connect(), word));
   }
 }
 
 async function hasProblems(client: ApiClient, { units, projects }: Selection): Promise<boolean> {
-  const { areUnitsHealthy } = await import('../../projects/project-status.ts');
+  const { areUnitsHealthy } = await import('@muster/deploy/projects/project-status');
   const names = units.map(({ name }) => name);
   return projects.some((each) => each.hasProblems) || !(await areUnitsHealthy(client, names));
 }
@@ -315,7 +315,7 @@ async function showStatus(
   }
   for (const project of selection.projects) {
     if (statuses.length > 0) terminal.print('');
-    const { printProjectStatus } = await import('../../projects/print-project-status.ts');
+    const { printProjectStatus } = await import('@muster/deploy/projects/print-project-status');
     await printProjectStatus(context, project);
     const isDown = project.units.some(({ isHealthy }) => !isHealthy);
     statuses.push(isDown ? notActive : 0);

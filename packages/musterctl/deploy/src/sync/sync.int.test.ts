@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { until } from '../../../../registry/src/testing/fixture.ts';
-import { CliCluster, m1 } from '../testing/cli-cluster.ts';
-import type { Ended } from '../testing/cli-cluster.ts';
+import { CliCluster, m1 } from '../../../cli/src/testing/cli-cluster.ts';
+import type { Ended } from '../../../cli/src/testing/cli-cluster.ts';
 
 let cli: CliCluster;
 let env: Record<string, string>;

@@ -9,7 +9,7 @@ import path from 'node:path';
 import { writeFiles } from '@muster/project-files/testing';
 import { makeTls } from '../../../../api/src/testing/make-tls.ts';
 import { firstId, TrustedCluster } from '../../../../api/src/testing/trusted-cluster.ts';
-import { useCliCluster } from '../testing/cli-cluster.ts';
+import { useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 
 // The commit of a deployer gets nothing of the machine on which sync runs.
 

@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import type { AddressInfo, Server } from 'node:net';
 import { join } from 'node:path';
 import { writeFiles } from '@muster/project-files/testing';
-import { m1, useCliCluster } from '../testing/cli-cluster.ts';
+import { m1, useCliCluster } from '../../../cli/src/testing/cli-cluster.ts';
 import { sshServerOf } from './host-keys.ts';
 
 const current = useCliCluster();
