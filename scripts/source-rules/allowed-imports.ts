@@ -91,10 +91,14 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
       project-files/read-compose protocol`,
     libraries: 'commander ignore',
   },
+  setup: {
+    packages: `${core} cli-base/* client data project-files protocol trust`,
+    libraries: 'commander tar/*',
+  },
   cli: {
     packages: `${core} artifacts/* cli-base/* client cluster-backup data deploy/* new-project/*
-      project-files project-files/read-compose protocol systemd/analyze trust`,
-    libraries: 'commander tar/*',
+      project-files project-files/read-compose protocol setup/* systemd/analyze trust`,
+    libraries: 'commander',
   },
   web: {
     packages: 'core core/browser protocol',

@@ -31,7 +31,8 @@ const order: Readonly<Record<string, string>> = {
   artifacts: 'files builds environments compose file-changes',
   'new-project': '',
   deploy: 'projects sync',
-  cli: 'help units runs data-operations updates servers backups setup lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
+  setup: '',
+  cli: 'help units runs data-operations updates servers backups lists web completion commands/units commands/machines commands/projects commands/access commands/servers commands',
   web: 'model live parts views',
 };
 

@@ -13,7 +13,7 @@ let root: string;
 
 /** Runs the function of setup with a real apt, whose root is a temporary directory. */
 function installAvailable(...names: string[]) {
-  const script = `set -eo pipefail; . ${checkout}/packages/musterctl/cli/src/setup/apt.sh
+  const script = `set -eo pipefail; . ${checkout}/packages/musterctl/setup/src/apt.sh
     apt-get -qq update; install_available "$@"`;
   const env = {
     PATH: '/usr/sbin:/usr/bin:/sbin:/bin',

@@ -3,7 +3,7 @@ import type { Command } from 'commander';
 import { escapeControls } from '@muster/core';
 import type { BackupStorageBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { readResticEnv } from '../../backups/read-restic-env.ts';
+import { readResticEnv } from '@muster/setup/read-restic-env';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { textFormatOption } from '@muster/cli-base/output/print-data';

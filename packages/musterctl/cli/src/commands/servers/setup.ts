@@ -7,18 +7,18 @@ import { messageOf, tunnelPackages, policySettings } from '@muster/core';
 import { exitStatus, ExitStatusError, UsageError } from '@muster/cli-base/args/errors';
 import { addTrialOptions, trialProjects } from '@muster/cli-base/args/trial-options';
 import type { TrialOptions } from '@muster/cli-base/args/trial-options';
-import { readResticEnv } from '../../backups/read-restic-env.ts';
+import { readResticEnv } from '@muster/setup/read-restic-env';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { parseSshDestination } from '@muster/cli-base/connection/ssh-arguments';
 import type { SshDestination } from '@muster/cli-base/connection/ssh-arguments';
 import { yesOption } from '@muster/cli-base/output/confirm';
-import { givenPackage, ownPackage } from '../../setup/installation-files.ts';
-import { restoreCluster } from '../../setup/restore-cluster.ts';
-import { setUpHosts } from '../../setup/set-up-hosts.ts';
-import type { SetupOptions } from '../../setup/set-up-hosts.ts';
-import { readWantedSettings, setupSettingFlags } from '../../setup/settings-options.ts';
-import type { SetupSettingFlags } from '../../setup/settings-options.ts';
-import { HostError, SshHost } from '../../setup/ssh-host.ts';
+import { givenPackage, ownPackage } from '@muster/setup/installation-files';
+import { restoreCluster } from '@muster/setup/restore-cluster';
+import { setUpHosts } from '@muster/setup/set-up-hosts';
+import type { SetupOptions } from '@muster/setup/set-up-hosts';
+import { readWantedSettings, setupSettingFlags } from '@muster/setup/settings-options';
+import type { SetupSettingFlags } from '@muster/setup/settings-options';
+import { HostError, SshHost } from '@muster/setup/ssh-host';
 import { parseClusterName } from '../access/login.ts';
 
 type Options = Omit<SetupOptions, 'install' | 'settings'> &

@@ -2,7 +2,7 @@ import { escapeControls, messageOf } from '@muster/core';
 import type { BackupContents } from '@muster/core/recovery';
 import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import type { ResticEnv } from '../backups/read-restic-env.ts';
+import type { ResticEnv } from './read-restic-env.ts';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { selectCluster, selectedCluster } from '@muster/cli-base/connection/logins';
 import { confirm } from '@muster/cli-base/output/confirm';

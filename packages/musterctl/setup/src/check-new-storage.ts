@@ -1,6 +1,6 @@
 import { messageOf } from '@muster/core';
 import { withoutUrlSecrets } from '@muster/core/recovery';
-import type { ResticEnv } from '../backups/read-restic-env.ts';
+import type { ResticEnv } from './read-restic-env.ts';
 import { refuse } from './plan.ts';
 import type { Host } from './ssh-host.ts';
 

@@ -4,8 +4,8 @@ import { decodeLeniently, notifyFormats, parseUpdateWindow, succeeds } from '@mu
 import { isAcmeDirectoryUrl, letsEncryptStaging } from '@muster/core/routes';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { readSecret, readSecretUrl } from '@muster/cli-base/args/read-secret';
-import { readResticEnv } from '../backups/read-restic-env.ts';
-import type { ResticEnv } from '../backups/read-restic-env.ts';
+import { readResticEnv } from './read-restic-env.ts';
+import type { ResticEnv } from './read-restic-env.ts';
 
 /** The flags of `musterctl setup` that choose settings of the cluster, as the user gave them. */
 export interface SetupSettingFlags {

@@ -3,7 +3,7 @@ import { formatResticEnv, parseResticEnv, projectBackupVariables } from '@muster
 import type { BackupContents } from '@muster/core/recovery';
 import { chooseSnapshot, parseSnapshots } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
-import type { ResticEnv } from '../backups/read-restic-env.ts';
+import type { ResticEnv } from './read-restic-env.ts';
 import type { LatestSnapshots } from './restore-plan.ts';
 import { HostError } from './ssh-host.ts';
 import type { Host } from './ssh-host.ts';
