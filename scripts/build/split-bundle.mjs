@@ -12,10 +12,12 @@ import { createCodeCache, openCodeCache, uncachedMark } from './code-cache.mjs';
 
 /** This code serves commands that take seconds or are rare, so its cache would only enlarge the packages. */
 const slowCode = [
-  /cli\/src\/(?:backups|compose|data-\w+|environments|file-changes|runs|servers|setup|sync|updates|web)\//,
+  /cli\/src\/(?:backups|data-\w+|runs|servers|updates|web)\//,
   /cli\/src\/commands\/(?:access|machines|projects|servers)\/(?!list-)/,
-  /cli\/src\/projects\/(?:apply|plan|wait)-/,
-  /cli\/src\/files\/(?:read-bundle|upload-bundles)/,
+  /setup\/src\//,
+  /deploy\/src\/(?:sync\/|projects\/(?:apply|plan|wait)-)/,
+  /artifacts\/src\/(?:compose|environments|file-changes)\//,
+  /artifacts\/src\/files\/(?:read-bundle|upload-bundles)/,
   /project-files\/src\/(?:compose|directory)\/(?!file-names)/,
   /core\/src\/confinement\/(?:allow-list|confine-unit)/,
   /\/(?:tar|ignore)\//,
