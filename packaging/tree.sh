@@ -47,9 +47,7 @@ add_manual() {
   mkdir -p "$1"
   cp -r --parents {README,CHANGELOG,SECURITY}.md docs units packaging/{alerts.yml,needrestart.conf} "$1/"
   rm -rf "$1"/docs/{internals,web.png}
-  find "$1" -name '*.md' -exec sed -Ei -e '/^!\[.*web\.png\)$/,+1d' \
-    -e 's,\[([^]]*)\]\([./]*(internals/[^#)]*)[^)]*\),\1 (docs/\2 in the source),g' \
-    -e 's,\[([^]]*)\]\([./]*CONTRIBUTING\.md[^)]*\),\1 (CONTRIBUTING.md in the source),g' {} +
+  sed -Ei '/^!\[.*web\.png\)$/,+1d' "$1/README.md"
   chmod -R u=rwX,go=rX,a-s "$1"
 }
 

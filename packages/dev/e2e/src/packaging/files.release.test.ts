@@ -8,16 +8,19 @@ jest.setTimeout(120_000);
 const current = `${builds}/current`;
 const debVersion = version.replace('-', '~');
 
+// Each budget, in MB, is a fifth above the size in packaging/README.md. It is there to notice an
+// accident, such as a library bundled twice, and is never a reason to cut a feature or a comment.
+// When a package has grown for a good reason, measure it again and give it a fifth of room.
 describe.each([
-  [`muster-${version}.tgz`, 2],
-  [`muster-${version}-linux-x64`, 115],
-  [`muster-${version}-linux-arm64`, 115],
-  [`muster_${debVersion}_amd64.deb`, 45],
-  [`muster_${debVersion}_arm64.deb`, 45],
-  [`muster-${debVersion}-1.x86_64.rpm`, 55],
-  [`muster-${debVersion}-1.aarch64.rpm`, 55],
-  [`muster-${version}-x86-64.raw`, 50],
-  [`muster-${version}-arm64.raw`, 50],
+  [`muster-${version}.tgz`, 2.4],
+  [`muster-${version}-linux-x64`, 137],
+  [`muster-${version}-linux-arm64`, 128],
+  [`muster_${debVersion}_amd64.deb`, 51],
+  [`muster_${debVersion}_arm64.deb`, 47],
+  [`muster-${debVersion}-1.x86_64.rpm`, 63],
+  [`muster-${debVersion}-1.aarch64.rpm`, 60],
+  [`muster-${version}-x86-64.raw`, 60],
+  [`muster-${version}-arm64.raw`, 57],
 ])('%s', (file, limit) => {
   test(`has at most ${limit} MB`, () => {
     const megabytes = statSync(`${current}/${file}`).size / 1e6;

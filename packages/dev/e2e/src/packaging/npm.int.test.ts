@@ -21,25 +21,32 @@ const installed = () =>
     `${scratch}/prefix`,
   );
 const versions = `musterctl version ${version}\nmusterd ${version}`;
-const complete = `${versions}\nCHANGELOG.md CONTRIBUTING.md LICENSE README.md SECURITY.md dist docs package.json packages packaging units`;
+const complete = `${versions}\nCHANGELOG.md LICENSE README.md SECURITY.md dist docs package.json packaging units`;
 
 test('the .tgz gives both programs and the manual, without dependencies [nightly]', async () => {
   await sh(`scripts/package tgz --out ${scratch}`);
   await install('npm --offline', './*.tgz');
-  expect(await installed()).toBe(
-    `${versions}\nCHANGELOG.md LICENSE README.md SECURITY.md dist docs package.json packaging units`,
-  );
+  expect(await installed()).toBe(complete);
 
   const root = `${scratch}/prefix/lib/node_modules/muster`;
   for (const file of ['units', 'packaging/alerts.yml']) await sh(`diff -r ${file} ${root}/${file}`);
-  // The two pages that differ have links to pages for developers.
   expect((await sh(`LC_ALL=C diff -rq docs ${root}/docs || true`)).split('\n')).toEqual([
-    `Files docs/README.md and ${root}/docs/README.md differ`,
     'Only in docs: internals',
-    `Files docs/reference/performance.md and ${root}/docs/reference/performance.md differ`,
     'Only in docs: web.png',
   ]);
   expect(deadLinksBelow(root)).toEqual([]);
+});
+
+test('`npm pack` in a checkout leaves out the pages for developers, and every link to them', async () => {
+  // In the checkout itself, npm would replace dist while other tests use it.
+  await sh(
+    `cp -r package.json *.md docs packaging units ${scratch}; cp --parents packages/*/*.md ${scratch}`,
+  );
+  await sh('npm pkg delete scripts.prepare && npm pack && tar -xf muster-*.tgz', scratch);
+  const pages = (await sh(`find . -name '*.md'`, `${scratch}/package`)).split('\n');
+  expect(pages).toContain('./docs/guides/backup.md');
+  expect(pages.filter((page) => /CONTRIBUTING|internals|^.\/packag/.test(page))).toEqual([]);
+  expect(deadLinksBelow(`${scratch}/package`)).toEqual([]);
 });
 
 test.each([
