@@ -8,6 +8,11 @@ export const version: string = JSON.parse(
   readFileSync(`${repository}/package.json`, 'utf8'),
 ).version;
 export const previousVersion = '0.0.1';
+/** Is higher than the last release, even while the checkout still has that release's number. */
+export const nextVersion = version.replace(
+  /^(\d+\.\d+)\.(\d+).*/,
+  (_, minor: string, patch: string) => `${minor}.${Number(patch) + 1}`,
+);
 
 /**
  * The directory in which `npm run test:packages` has made the builds `current`, `again` and

@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { resolve } from 'node:path';
 import { promisify } from 'node:util';
 import type { Cluster } from './cluster.ts';
+import type { Lab } from './lab.ts';
 
 const repository = resolve(__dirname, '../../../..');
 
@@ -15,6 +16,14 @@ export const currentBuild = resolve(repository, 'dist');
 export async function buildOf(commit: string, ...options: readonly '--deb'[]): Promise<string> {
   const script = resolve(repository, 'scripts/build-release');
   return (await promisify(execFile)(script, [...options, commit])).stdout.trim();
+}
+
+/**
+ * Returns the checksum of the program that runs as musterd. It tells a release from a later build,
+ * which has the same version number until the next release.
+ */
+export function runningBuild(lab: Lab, machine: number): Promise<string> {
+  return lab.sh(machine, 'cksum </proc/$(systemctl show -P MainPID musterd)/exe');
 }
 
 /** Stops the musterd of the other candidates until this machine leads, and starts them again. */

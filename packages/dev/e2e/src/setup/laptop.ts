@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { stripVTControlCharacters } from 'node:util';
 import { quote } from '@muster/lab/cluster';
 import type { Lab, Ran, UpOptions } from '@muster/lab/lab';
-import { repository, sh } from '@muster/lab/packages';
+import { repository, sh, version } from '@muster/lab/packages';
 import { mirrorDebian } from '../packaging/debian-mirror.ts';
 
 const asNobody = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups', 'env', '-i'];
@@ -20,9 +20,12 @@ export class Laptop {
   readonly directory = mkdtempSync('/var/tmp/muster-laptop-');
   readonly #home = `${this.directory}/home`;
   readonly #lab: Lab;
+  readonly #version: string;
 
-  constructor(lab: Lab) {
+  /** @param packageVersion - the number that this checkout's npm package gets */
+  constructor(lab: Lab, packageVersion = version) {
     this.#lab = lab;
+    this.#version = packageVersion;
   }
 
   /** @param packages - those that `--install` may name */
@@ -138,7 +141,7 @@ export class Laptop {
       (name) => new RegExp(`^${name} (\\S+)`, 'm').exec(pins)?.[1],
     );
     const deb = `${homedir()}/.cache/muster-package/etcd-server_${etcd}_amd64.deb`;
-    await sh(`scripts/package tgz --out ${this.directory}
+    await sh(`scripts/package tgz --version ${this.#version} --out ${this.directory}
       [ -e ${deb} ] || REPO=. WORK=${this.directory} DEBIAN_ARCH=amd64 bash -ec '
         . scripts/debian-mirror.sh; . scripts/package.d/etcd.sh; say() { echo "$@" >&2; }; die() { say "$@"; exit 1; }
         fetch_pinned_etcd; install -Dm 644 $WORK/etcd.deb $0.$$; mv $0.$$ $0' ${deb}

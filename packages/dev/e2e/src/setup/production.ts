@@ -2,7 +2,7 @@ import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { Outside } from '@muster/lab/fixtures/outside';
 import { Pebble } from '@muster/lab/fixtures/pebble';
 import { untilText } from '@muster/lab/lab';
-import type { Lab } from '@muster/lab/lab';
+import type { Lab, UpOptions } from '@muster/lab/lab';
 import { sh } from '@muster/lab/packages';
 import { StorageServer } from '../data/storage-server.ts';
 import { Laptop } from './laptop.ts';
@@ -60,19 +60,23 @@ export class Production {
   #storage: StorageServer | undefined;
   #alerts: readonly string[] = [];
 
-  constructor(lab: Lab) {
+  constructor(lab: Lab, laptop = new Laptop(lab)) {
     this.#lab = lab;
-    this.laptop = new Laptop(lab);
+    this.laptop = laptop;
     this.#outside = new Outside(lab);
     this.#pebble = new Pebble(this.#outside);
   }
 
   /** @param morePackages - those that the test installs beside the applications' */
-  async boot(machines: number, morePackages = ''): Promise<void> {
+  async boot(
+    machines: number,
+    morePackages = '',
+    { system = 'bare-trixie', storage = false }: Pick<UpOptions, 'system' | 'storage'> = {},
+  ): Promise<void> {
     const [lab, { laptop }] = [this.#lab, this];
     const home = `${laptop.directory}/home`;
     const packages = `nodejs postgresql restic unattended-upgrades ${djangoPackages.join(' ')}`;
-    await laptop.boot(machines, 'bare-trixie', `${packages} ${morePackages}`);
+    await laptop.boot(machines, system, `${packages} ${morePackages}`, { storage });
     const { address } = await lab.machine(1);
     const hosts = 'shop.example.org blog.example.org';
     copyFileSync(await this.#pebble.start({ lab }, hosts, 90 * 86_400, address), `${home}/ca.pem`);

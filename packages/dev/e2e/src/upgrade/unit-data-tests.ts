@@ -1,7 +1,7 @@
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, longLease, testLabName, untilText } from '@muster/lab/lab';
-import { buildOf, currentBuild } from '@muster/lab/releases';
+import { buildOf, currentBuild, runningBuild } from '@muster/lab/releases';
 
 const service = `[Service]
 ExecStart=sleep infinity
@@ -44,8 +44,10 @@ export function testUnitDataUpgradeFrom(commit: string): void {
     const before = await invocations();
     expect(before.match(/\w+/g)).toHaveLength(3);
 
+    const oldBuild = await runningBuild(lab, 1);
     await sh(`dpkg --install ${currentBuild}/muster.deb`);
     await cluster.settled();
+    expect(await runningBuild(lab, 1)).not.toBe(oldBuild);
     // When this unit runs, the new agent has looked at all the others.
     await cluster.launch([sleeper('probe.service', 'OnPartition=stop')]);
     for (const script of ['/run/muster-data/backup', '$(find /run/muster* -name lease-guard)'])

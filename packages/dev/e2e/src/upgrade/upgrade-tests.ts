@@ -3,7 +3,7 @@ import { Cluster, sleeper } from '@muster/lab/cluster';
 import type { Running } from '@muster/lab/cluster';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, longLease, untilText } from '@muster/lab/lab';
-import { buildOf, currentBuild, makeLeader } from '@muster/lab/releases';
+import { buildOf, currentBuild, makeLeader, runningBuild } from '@muster/lab/releases';
 import { SharedFile } from '@muster/lab/shared-file';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 import { identity, recipient } from '../install/restore-lab.ts';
@@ -125,10 +125,11 @@ MinReadySec=0
     expect(before).toHaveLength(services.length + ingressMachines.length - 1);
     for (const machine of machines) {
       const musterd = (): Promise<string> => lab.sh(machine, 'systemctl show -P MainPID musterd');
-      const earlier = await musterd();
+      const earlier = { pid: await musterd(), build: await runningBuild(lab, machine) };
       await lab.sh(machine, `dpkg --install ${builds[version]}/muster.deb`);
       await cluster.settled();
-      expect(await musterd()).not.toBe(earlier);
+      expect(await musterd()).not.toBe(earlier.pid);
+      expect(await runningBuild(lab, machine)).not.toBe(earlier.build);
     }
     expect(await processes(...machines)).toEqual(before);
     await expectCurrentVersion();
@@ -156,6 +157,7 @@ MinReadySec=0
   test('the upgrade of a server and a worker restarts no unit and repeats no job', async () => {
     await install('new', newServer, newWorker);
     const sumOn = (machine: number): Promise<string> => lab.sh(machine, 'cksum </usr/bin/musterd');
+    expect(await runningBuild(lab, newServer)).toBe(await sumOn(newServer));
     expect(await sumOn(newWorker)).toBe(await sumOn(newServer));
     expect(await sumOn(newServer)).not.toBe(await sumOn(oldServer));
   });

@@ -1,7 +1,7 @@
 // lab: 60 s
-// needs: deb root:podman release:e52583ee
+// needs: deb root:podman release:8d2aef9dd
 import { testUnitDataUpgradeFrom } from './unit-data-tests.ts';
 
 jest.setTimeout(600_000);
 
-testUnitDataUpgradeFrom('e52583ee');
+testUnitDataUpgradeFrom('8d2aef9dd');
