@@ -17,7 +17,7 @@ export interface TimerState {
   readonly last?: number | undefined;
   readonly next?: number | undefined;
   readonly run?: TimerJobRun | undefined;
-  /** While `run` lasts: the run before it. */
+  /** The run before `run`, whose result counts until `run` has one. */
   readonly previous?: TimerJobRun | undefined;
 }
 
@@ -28,7 +28,10 @@ export interface TimerHistory extends Pick<TimerState, 'stamp' | 'last'> {
   /** When the last successful run began. It is kept only for the timers of backups. */
   readonly lastSuccess?: number | undefined;
   readonly run?: LocatedJobRun | undefined;
-  /** While `run` has no result: the last run that has one, if it has failed. */
+  /**
+   * Keeps a failing job reported while its next run is under way. It is set only if the result of
+   * `run` is `running` or `unknown`, and the latest finished run has failed.
+   */
   readonly lastFailure?: LocatedJobRun | undefined;
 }
 

@@ -38,7 +38,7 @@ export function mergeTimerHistory(
   if ((stamp ?? last ?? run) === undefined) return null;
   const isGoodBackup = run?.result === 'success' && name.endsWith('-backup.timer');
   const lastSuccess = isGoodBackup ? run.at : before?.lastSuccess;
-  const lastFailure = isOpen(run) ? lastFailureOf(before, states, limit) : undefined;
+  const lastFailure = isUnfinished(run) ? lastFailureOf(before, states, limit) : undefined;
   return {
     incarnation,
     stamp,
@@ -73,13 +73,13 @@ function latestRun(known: Run, states: readonly UnitState[], limit: number): Run
   for (const { timer, machine, bootId } of states) {
     if (timer?.run === undefined) continue;
     const { at } = timer.run;
-    if (run === undefined || run.at > limit || at > run.at || (at === run.at && isOpen(run)))
+    if (run === undefined || run.at > limit || at > run.at || (at === run.at && isUnfinished(run)))
       run = { ...timer.run, machine, bootId };
   }
   return run;
 }
 
-function isOpen(run: Run): boolean {
+function isUnfinished(run: Run): boolean {
   return run?.result === 'running' || run?.result === 'unknown';
 }
 
@@ -93,7 +93,7 @@ function lastFailureOf(
     ({ timer, machine, bootId }) => timer?.previous && { ...timer.previous, machine, bootId },
   );
   const [latest] = [before?.run, before?.lastFailure, ...reported]
-    .flatMap((run) => (run === undefined || isOpen(run) || run.at > limit ? [] : run))
+    .flatMap((run) => (run === undefined || isUnfinished(run) || run.at > limit ? [] : run))
     .sort((a, b) => b.at - a.at);
   return latest && hasTimerRunFailed(latest) ? latest : undefined;
 }

@@ -43,20 +43,37 @@ const retryMs = 10_000;
 /** A server keeps an admission for ten minutes, but forgets it when its musterd restarts. */
 const renewMs = 60_000;
 
+/** How long a machine waits in each state before it asks the servers again. Null: it does not ask. */
+const pauseMsByState = {
+  /** etcd answers, and needs no admission: its port is open, or the servers know this address. */
+  connected: null,
+  /** etcd should answer, but does not. The port may have been closed, or this machine revoked. */
+  disconnected: retryMs,
+  /** The machine needs an admission, etcd does not answer, and no server has answered since. */
+  lockedOut: 0,
+  /** The machine needs an admission, and a server has yet to answer, or etcd is still silent. */
+  awaitingAdmission: retryMs,
+  /** etcd and all servers answer, but the admission expires, as it does behind NAT. */
+  admittedForNow: renewMs,
+} as const;
+
+type AccessState = keyof typeof pauseMsByState;
+
 /**
  * Keeps etcd's port open to this machine. The servers know the addresses that it has recorded in
  * etcd, so it has to ask them only at a new address, and regularly from behind NAT.
  */
 export class EtcdAdmissionKeeper {
   readonly #options: EtcdAdmissionOptions;
-  /** The addresses and servers at the last request. A change calls for a new one at once. */
-  #situation: string | null = null;
-  #waitsSince = 0;
+  /** The own addresses and the servers at the last check, or '' if the port was open. */
+  #addresses: string | null = null;
+  #pauseBeganAt = 0;
+  /** The servers that have answered the last request. A loss of etcd outdates their answers. */
   #answeredBy: 'none' | 'some' | 'all' = 'none';
   /** Whether the servers see this machine at one of its own addresses. */
-  #isDirect = false;
+  #isSeenAtOwnAddress = false;
   #cutOffSince: number | null = null;
-  #lockout: string | null = null;
+  #reportedLockout: string | null = null;
 
   constructor(options: EtcdAdmissionOptions) {
     this.#options = options;
@@ -64,27 +81,43 @@ export class EtcdAdmissionKeeper {
 
   /** Asks the servers if that is due. Never rejects. */
   async check(): Promise<void> {
-    const { clock, servers, ownAddresses, isPortClosed, isCutOff } = this.#options;
-    if (!isCutOff()) this.#reportLockout(null);
-    const situation = isPortClosed() ? [...ownAddresses(), ...servers()].join() : '';
-    const isNew = situation !== this.#situation;
-    this.#situation = situation;
-    if (isNew) this.#isDirect = false;
-    // A machine behind NAT cannot see its address change, and only notices the loss of etcd.
-    if (isCutOff() && this.#cutOffSince === null) this.#answeredBy = 'none';
-    this.#cutOffSince = isCutOff() ? (this.#cutOffSince ?? clock.monotonic()) : null;
-    const pauseMs = this.#pauseMs();
-    if (pauseMs === null) this.#waitsSince = clock.monotonic();
-    else if (isNew || clock.monotonic() - this.#waitsSince >= pauseMs) await this.#ask();
+    const { clock } = this.#options;
+    this.#noteConnection();
+    const haveAddressesChanged = this.#noteAddresses();
+    const pauseMs = pauseMsByState[this.#state()];
+    const now = clock.monotonic();
+    if (pauseMs === null) this.#pauseBeganAt = now;
+    else if (haveAddressesChanged || now - this.#pauseBeganAt >= pauseMs) await this.#ask();
   }
 
-  /** Returns null if there is no need to ask. */
-  #pauseMs(): number | null {
+  #state(): AccessState {
     const { isPortClosed, isCutOff } = this.#options;
-    // The port may have been closed, or this machine revoked, without its knowledge.
-    if (!isPortClosed() || this.#isDirect) return isCutOff() ? retryMs : null;
-    if (isCutOff() && this.#answeredBy === 'none') return 0;
-    return this.#answeredBy === 'all' && !isCutOff() ? renewMs : retryMs;
+    const needsAdmission = isPortClosed() && !this.#isSeenAtOwnAddress;
+    if (!needsAdmission) return isCutOff() ? 'disconnected' : 'connected';
+    if (isCutOff()) return this.#answeredBy === 'none' ? 'lockedOut' : 'awaitingAdmission';
+    return this.#answeredBy === 'all' ? 'admittedForNow' : 'awaitingAdmission';
+  }
+
+  #noteConnection(): void {
+    const { clock, isCutOff } = this.#options;
+    if (!isCutOff()) {
+      this.#cutOffSince = null;
+      this.#reportLockout(null);
+    } else if (this.#cutOffSince === null) {
+      this.#cutOffSince = clock.monotonic();
+      // A machine behind NAT cannot see its address change, and only notices the loss of etcd.
+      this.#answeredBy = 'none';
+    }
+  }
+
+  /** @returns whether the addresses have changed, or the port has been closed or opened */
+  #noteAddresses(): boolean {
+    const { servers, ownAddresses, isPortClosed } = this.#options;
+    const addresses = isPortClosed() ? [...ownAddresses(), ...servers()].join() : '';
+    if (addresses === this.#addresses) return false;
+    this.#addresses = addresses;
+    this.#isSeenAtOwnAddress = false;
+    return true;
   }
 
   async #ask(): Promise<void> {
@@ -92,19 +125,19 @@ export class EtcdAdmissionKeeper {
     const results = await Promise.allSettled(servers().map(request));
     const answers = results.flatMap((each) => (each.status === 'fulfilled' ? each.value : []));
     const admissions = answers.filter(({ isMember }) => isMember);
-    this.#waitsSince = clock.monotonic();
+    this.#pauseBeganAt = clock.monotonic();
     this.#answeredBy =
       answers.length === results.length ? 'all' : answers.length > 0 ? 'some' : 'none';
     if (admissions.length > 0) {
       const own = ownAddresses();
-      this.#isDirect = admissions.every(({ address }) => own.includes(address));
+      this.#isSeenAtOwnAddress = admissions.every(({ address }) => own.includes(address));
       return this.#reportLockout(null);
     }
     if (!isCutOff()) return;
     if (answers.length > 0) {
       onDenied();
       // The refusal replaces any earlier reason, and this call brings it into the status line.
-      this.#lockout = null;
+      this.#reportedLockout = null;
       return this.#options.onLockout(null);
     }
     // A busy server may answer late, and still admit this machine.
@@ -117,10 +150,10 @@ export class EtcdAdmissionKeeper {
 
   #reportLockout(reason: string | null): void {
     const { log, isPortClosed, onLockout } = this.#options;
-    if (reason === this.#lockout) return;
-    if (reason !== null && this.#lockout === null)
+    if (reason === this.#reportedLockout) return;
+    if (reason !== null && this.#reportedLockout === null)
       log[isPortClosed() ? 'warn' : 'info']({}, reason);
-    this.#lockout = reason;
+    this.#reportedLockout = reason;
     onLockout(isPortClosed() ? reason : null);
   }
 }
