@@ -21,7 +21,10 @@ export interface Bundle extends BundleSize {
    * bundles.
    */
   readonly isSafe: boolean;
-  /** The `downloadKey` of each URL that gave this bundle, so that it is not downloaded again. */
+  /**
+   * Hashes by which musterctl finds the bundle again: the `downloadKey` of each URL that gave it, or
+   * the key of the build that made it. A build also adds hashes of its machine and OS release.
+   */
   readonly downloads: readonly string[];
   readonly modRevision: Revision;
 }

@@ -47,7 +47,7 @@ export async function readBuildSources(
           isOfUnits(path) || isLeftOut(path, isFolder) || isIgnored(path, isFolder),
       ),
     ];
-    unitDirectories.push(...layersBeside(unitDirectories, entries));
+    unitDirectories.push(...findSiblingLayers(unitDirectories, entries));
     return entries.filter(({ path }) => !isOfUnits(path));
   };
   const bundle = withoutEmptyFolders(await readBundle({ ...listing, list }, { ...options, label }));
@@ -62,7 +62,10 @@ export async function readBuildSources(
 }
 
 /** Finds layers that the command does not name, so that a change for staging leaves production alone. */
-function layersBeside(named: readonly string[], entries: readonly FileSourceEntry[]): string[] {
+function findSiblingLayers(
+  named: readonly string[],
+  entries: readonly FileSourceEntry[],
+): string[] {
   const parents = new Set(named.map((path) => posix.dirname(path)));
   return entries
     .filter(({ path }) => path.endsWith(`/${musterYamlFileName}`))

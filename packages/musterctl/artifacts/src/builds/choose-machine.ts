@@ -2,7 +2,7 @@ import { hash } from 'node:crypto';
 import { formatBytes } from '@muster/core';
 import type { MachineBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { findOlderMachine } from './build-release.ts';
+import { findOlderMachine } from './older-machine.ts';
 import type { BuilderSpec } from './run-builder.ts';
 
 export type BuildMachine = Pick<

@@ -15,11 +15,11 @@ import type { FileSourceOptions } from '../files/source-reader.ts';
 import { TransferProgress } from '../files/transfer-progress.ts';
 import { nullIfForbidden } from '../files/upload-bundles.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { releaseKey } from './build-release.ts';
 import { readBuildSources } from './build-sources.ts';
 import type { BuildSources } from './build-sources.ts';
 import { noVariables, readBuildVariables } from './build-variables.ts';
 import type { BuildVariables } from './build-variables.ts';
+import { hashesOf, osReleaseMark } from './output-marks.ts';
 import type { BuildOutput } from './read-output.ts';
 import { runBuild } from './run-build.ts';
 import { sourcesMountPoint } from './run-builder.ts';
@@ -33,8 +33,8 @@ export interface BuildRequest {
   readonly units: readonly DirectoryUnit[];
   /** Whether stored outputs and the machine's cache are ignored. */
   readonly rebuild: boolean;
-  /** Whether a stored output counts although no machine has its release any more. */
-  readonly allowsAnyRelease?: boolean;
+  /** Whether a stored output counts although no machine has its OS release any more. */
+  readonly allowsAnyOsRelease?: boolean;
 }
 
 /** A change of this number makes every project build again. */
@@ -266,15 +266,9 @@ export class ProjectBuild implements BuildOutputs {
   }
 
   async #findStored(client: ApiClient, keys: readonly string[], label: string) {
-    const { project, rebuild, allowsAnyRelease } = this.#request;
+    const { project, rebuild } = this.#request;
     if (rebuild) return null;
-    const machines = await (this.#machines ??= client.machines());
-    const releases = new Set(machines.map((machine) => releaseKey(project, machine)));
-    const stored = (await this.#reader.storedBundles()).filter(
-      ({ keepers, downloads }) =>
-        keepers.length > 0 &&
-        (allowsAnyRelease || downloads.some((key) => releases.has(key.slice(-64)))),
-    );
+    const stored = await this.#reusableBundles(client);
     const withKey = (prefix: string) =>
       keys
         .map((key) => stored.filter(({ downloads }) => downloads.includes(prefix + key)))
@@ -293,6 +287,17 @@ export class ProjectBuild implements BuildOutputs {
     const digest = found[0]?.digest;
     if (digest === undefined) return null;
     return getOrCreate(this.#fetched, digest, () => this.#reader.storedBundle(digest, label));
+  }
+
+  /** Returns the bundles that a machine keeps, and that were built on an OS release still in use. */
+  async #reusableBundles(client: ApiClient) {
+    const { project, allowsAnyOsRelease } = this.#request;
+    const machines = await (this.#machines ??= client.machines());
+    const kept = (await this.#reader.storedBundles()).filter(({ keepers }) => keepers.length > 0);
+    if (allowsAnyOsRelease) return kept;
+
+    const marksInUse = new Set(machines.map((machine) => osReleaseMark(project, machine)));
+    return kept.filter((bundle) => hashesOf(bundle).some((each) => marksInUse.has(each)));
   }
 
   async #deployedDigests(client: ApiClient): Promise<Digest[]> {

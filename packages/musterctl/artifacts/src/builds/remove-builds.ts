@@ -4,7 +4,7 @@ import { escapeControls, messageOf } from '@muster/core';
 import { buildCacheDirectoryOf } from '@muster/core/confinement';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
-import { builtOnKey } from './run-build.ts';
+import { hashesOf, machineMark } from './output-marks.ts';
 import { fetchBuildLimits, withBuilder } from './run-builder.ts';
 import type { BuilderContext, BuilderSpec } from './run-builder.ts';
 
@@ -50,10 +50,7 @@ async function emptyCache(
 async function findMachinesWithCache(client: ApiClient, project: string) {
   // A musterd that is too old for bundles has never built.
   const stored = await client.bundles().catch(nullOnErrorCode('older-version'));
-  // An admin sees the keys of a deployer with a prefix.
-  const keys = new Set(
-    stored?.trees.flatMap(({ downloads }) => downloads.map((key) => key.slice(-64))),
-  );
-  if (keys.size === 0) return [];
-  return (await client.machines()).filter(({ id }) => keys.has(builtOnKey(project, id)));
+  const hashes = new Set(stored?.trees.flatMap(hashesOf));
+  if (hashes.size === 0) return [];
+  return (await client.machines()).filter((machine) => hashes.has(machineMark(project, machine)));
 }

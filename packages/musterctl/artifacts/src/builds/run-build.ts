@@ -1,4 +1,3 @@
-import { hash } from 'node:crypto';
 import { isDeepStrictEqual } from 'node:util';
 import { escapeControls, formatBytes, formatTimeSpan } from '@muster/core';
 import type { UnitOption } from '@muster/core';
@@ -9,7 +8,8 @@ import type { LocalBundle } from '../files/local-bundle.ts';
 import { storedFileReader } from '../files/source-reader.ts';
 import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { findOlderMachine, releaseKey } from './build-release.ts';
+import { findOlderMachine } from './older-machine.ts';
+import { keyAndMarks } from './output-marks.ts';
 import { readBuildVariables } from './build-variables.ts';
 import type { BuildVariables } from './build-variables.ts';
 import type { BuilderChannel } from './builder-channel.ts';
@@ -43,11 +43,6 @@ export interface BuildJob {
 const maxAttempts = 8;
 /** This only decides whether a failure gets a hint. */
 const mentionsCompiler = /gyp|\b(?:gcc|C compiler)\b|\b(?:cc|make)[:'`]|\b[gc]\+\+/;
-
-/** Returns a key that each output gets, which records where the project's build cache is. */
-export function builtOnKey(project: string, machine: string): string {
-  return hash('sha256', JSON.stringify(['built on', project, machine]));
-}
 
 /**
  * Builds on a machine, and stores the outputs in the cluster under their keys. No unit changes.
@@ -171,8 +166,7 @@ async function storeOutputs(
   const stored = new Map<string, LocalBundle>();
   for (const { key, path, label, manifest } of listed) {
     const read = storedFileReader(context.client, manifest);
-    const downloads = [builtOnKey(project, machine.id), releaseKey(project, machine), key];
-    const bundle = { manifest, label, read, downloads };
+    const bundle = { manifest, label, read, downloads: keyAndMarks(key, project, machine) };
     const pack: LocalBundle['pack'] = async (files) => {
       await channel.request('send', [path, ...files.map((file) => file.path)]);
       return channel.data();

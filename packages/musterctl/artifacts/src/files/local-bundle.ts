@@ -13,7 +13,7 @@ export interface LocalBundle {
   readonly label: string;
   /** Where the source is on the disk or in the commit. Absent for a URL. */
   readonly path?: string;
-  /** The cache keys under which the cluster maps a URL or a build's output to this bundle. */
+  /** The keys by which a URL or a build finds this bundle again, and a build's marks. */
   readonly downloads?: readonly string[];
   /** Whether `LoadCredential=` or `EnvironmentFile=` uses it. Plans then hide its content. */
   readonly isCredential?: boolean;

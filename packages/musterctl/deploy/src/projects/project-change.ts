@@ -158,7 +158,7 @@ export async function buildDesiredProject(
 
   const { ProjectBuild } = await import('@muster/artifacts/builds/project-build');
   // A sync would take the new output for the same commit to be a change by hand.
-  const reuse = { rebuild: options.rebuild === true, allowsAnyRelease: origin !== undefined };
+  const reuse = { rebuild: options.rebuild === true, allowsAnyOsRelease: origin !== undefined };
   const request = { ...directory.build, project, units, ...reuse };
   const build = await ProjectBuild.open(request, files);
   const unitsWithBuildKeys = async () => requestedUnits(await build.unitsWithKeys());
