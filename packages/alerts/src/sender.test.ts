@@ -54,12 +54,15 @@ test.each([
   [429, { 'retry-after': '0.5' }, 500],
   [429, { 'retry-after': 'Fri, 01 Jan 2100 00:00:00 GMT' }, 3600_000],
   [429, { 'retry-after': 'soon' }, 0],
-])('a receiver that always answers %i with %j', async (status, headers, retryAfterMs) => {
-  expect(await sendTo(() => [status, headers], { ...emptyAlertState, unsent })).toMatchObject({
-    failure: `the webhook has answered with status ${status}`,
-    retryAfterMs,
-  });
-});
+])(
+  'a refusal with status %i and the headers %j is reported, and asks for a pause of %i ms',
+  async (status, headers, retryAfterMs) => {
+    expect(await sendTo(() => [status, headers], { ...emptyAlertState, unsent })).toMatchObject({
+      failure: `the webhook has answered with status ${status}`,
+      retryAfterMs,
+    });
+  },
+);
 
 test.each(['chat', 'json'] as const)(
   'a burst as %s fits Discord, and hides no machine',

@@ -38,7 +38,7 @@ export function createApi(
 ): DaemonApi {
   const { files, health, member, runner, containers } = components;
   const { meter, sampler, proxy, alerts, firewall } = components;
-  const { config, registry, metrics, admission, status, inherited, env, clock, log } = context;
+  const { config, registry, metrics, acceptance, status, inherited, env, clock, log } = context;
   const { id, version } = context.running.machine;
   const linterOptions = { path: env['PATH'], limitMs: lintTimeoutMs, directory: config.runtime };
   return new DaemonApi({
@@ -70,7 +70,7 @@ export function createApi(
         return hostname();
       },
     },
-    refusal: () => admission.refusal,
+    refusal: () => acceptance.refusal,
     clock,
     log: log.child({ component: 'api' }),
     inherited,

@@ -12,7 +12,7 @@ export function initialDaemonStatus(): StatusLineSources {
 
 /** Creates the line that `systemctl status musterd` shows, and connects `context.status` to it. */
 export function createStatusLine(
-  { running, registry, admission, status, sdNotify, clock }: DaemonContext,
+  { running, registry, acceptance, status, sdNotify, clock }: DaemonContext,
   { api, offlineStart }: { api: DaemonApi; offlineStart: OfflineStart },
 ): StatusLine {
   const storeState = (): StatusLineData['store'] => {
@@ -28,7 +28,7 @@ export function createStatusLine(
     // The number is unknown while etcd is not trusted, or has never been read.
     units: snapshotOrNull(registry.agent)?.assignments.length ?? null,
     unitsWithoutStore: offlineStart.units(),
-    refusal: admission.refusal,
+    refusal: acceptance.refusal,
     lockout: status.lockout ?? null,
     lostAddress: running.machine.lostAddress,
     isRetiring: running.machine.isRetiring === true,

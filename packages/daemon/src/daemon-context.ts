@@ -1,7 +1,7 @@
 import type { InheritedSocket } from '@muster/api';
 import type { ComponentContext, Config, MachineLeaseFile, EtcdIdentityFile } from '@muster/host';
 import type { EtcdAdmin, Registry } from '@muster/registry';
-import type { ClusterAdmissionState } from '@muster/servers';
+import type { MachineAcceptance } from '@muster/servers';
 import type { Metrics, RootLog } from '@muster/telemetry';
 import type { ConfigReloadQueue } from './reload/reload-requests.ts';
 import type { SdNotifier } from './service-manager/sd-notify.ts';
@@ -31,7 +31,7 @@ export interface DaemonOptions extends Omit<ComponentContext, 'running'> {
 export interface DaemonContext extends DaemonOptions, Pick<ComponentContext, 'running'> {
   readonly registry: Registry;
   readonly admin: EtcdAdmin;
-  readonly admission: ClusterAdmissionState;
+  readonly acceptance: MachineAcceptance;
   readonly metrics: Metrics;
   readonly status: StatusLineSources;
 }

@@ -32,7 +32,7 @@ export async function runMachineLoops(
   services: Services,
   signal: AbortSignal,
 ): Promise<void> {
-  const { config, running, registry, metrics, admission, sdNotify, log } = context;
+  const { config, running, registry, metrics, acceptance, sdNotify, log } = context;
   const { files, member, meter, api } = services;
   const fatal = new AbortController();
   const fail = (error: unknown): void => fatal.abort(error);
@@ -72,7 +72,7 @@ export async function runMachineLoops(
     notes?.run(stop),
     member?.run(offlineStart, stop),
     watchMajority(context, services, stop),
-    admission.whileAdmitted((admitted) => scheduler?.run(admitted) ?? untilAborted(admitted), stop),
+    acceptance.whileAccepted((until) => scheduler?.run(until) ?? untilAborted(until), stop),
   ]);
   // A failure has to stop the other loops at once, even before `loops` is awaited below.
   loops.catch(fail);
@@ -99,7 +99,7 @@ export async function runMachineLoops(
 
 /** Alerts about a lost majority if this machine is a server of muster's etcd. */
 async function watchMajority(
-  { config: { membership, state }, admission, registry, env }: DaemonContext,
+  { config: { membership, state }, acceptance, registry, env }: DaemonContext,
   { alerts }: Services,
   signal: AbortSignal,
 ): Promise<void> {
@@ -112,7 +112,7 @@ async function watchMajority(
     etcdRevision: () => revision,
     wasCutOffByUpdate: () => wasCutOffByUpdate(env),
   };
-  const watching = admission.whileAdmitted((until) => alerts.watchMajority(server, until), signal);
+  const watching = acceptance.whileAccepted((until) => alerts.watchMajority(server, until), signal);
   // A request to an unresponsive etcd must not delay musterd's stop.
   await Promise.race([watching, untilAborted(signal)]);
 }

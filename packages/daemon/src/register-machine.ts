@@ -18,7 +18,7 @@ const retryMs = 10_000;
  * has to be restarted. Never rejects.
  */
 export async function registerMachine(
-  { config, running, registry, leaseStore, admission, clock }: DaemonContext,
+  { config, running, registry, leaseStore, acceptance, clock }: DaemonContext,
   { offline, log, fail }: RegistrationOptions,
   signal: AbortSignal,
 ): Promise<void> {
@@ -31,15 +31,15 @@ export async function registerMachine(
     try {
       const refusedLater = { onRefused: (error: unknown) => void onRefused(error) };
       await registry.presence.register(running.machine, { ...lease, ...refusedLater });
-      if (admission.refusal !== null) await offline.onAccepted();
-      return admission.admit();
+      if (acceptance.refusal !== null) await offline.onAccepted();
+      return acceptance.accept();
     } catch (error) {
       if (!(error instanceof DuplicateMachineError)) return onRefused(error);
       await offline.onDuplicate();
-      if (admission.refusal !== error.message) {
+      if (acceptance.refusal !== error.message) {
         log.error({ err: error }, 'this machine is refused; it will try again until it is taken');
       }
-      admission.refuse(error.message);
+      acceptance.refuse(error.message);
       await clock.sleep(retryMs, signal);
     }
   }

@@ -15,7 +15,7 @@ import { createExplainer } from '@muster/scheduler';
 import { createMembershipComponent, createServerHealth, startDevEtcd } from '@muster/servers';
 import { UsageMeter } from '@muster/systemd';
 import { createMetrics, createProjectLookup, UsageSampler } from '@muster/telemetry';
-import { assertJoinedMachineId, createMachineAdmission } from './admission.ts';
+import { assertJoinedMachineId, createMachineAcceptance } from './machine-acceptance.ts';
 import { checkConfiguredCertificates, logCertificateProblems } from './certificate-warnings.ts';
 import { createPodman } from './create-agent.ts';
 import { createApi } from './create-api.ts';
@@ -44,9 +44,9 @@ export async function runDaemon(options: DaemonOptions, signal: AbortSignal): Pr
     ? await startDevEtcd({ directory: config.state, clock, log: log.child({ component: 'etcd' }) })
     : null;
   const metrics = createMetrics(clock);
-  const admission = await createMachineAdmission(options, facts.bootId);
+  const acceptance = await createMachineAcceptance(options, facts.bootId);
   const status = initialDaemonStatus();
-  const shared = { ...options, running: { config, machine }, metrics, admission, status };
+  const shared = { ...options, running: { config, machine }, metrics, acceptance, status };
   // etcd cannot answer before `services` exists, because nothing is awaited in between.
   const objection = async (): Promise<string | null> =>
     services.member?.notices.objection() ?? null;

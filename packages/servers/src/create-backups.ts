@@ -14,7 +14,7 @@ import { createStorageClaimer } from './backups/claim-storage.ts';
 import { OffsiteBackups } from './backups/offsite-backups.ts';
 import { openRestic } from './backups/restic.ts';
 import type { LocalServerHealth } from './health/local-server-health.ts';
-import type { ClusterAdmissionState } from './notices/admission.ts';
+import type { MachineAcceptance } from './notices/machine-acceptance.ts';
 
 /** The poll interval of the backup loop. A pass costs nothing unless a backup is due. */
 const pollMs = 5000;
@@ -84,16 +84,16 @@ export function createFullBackups(
 
 /** Returns the loop that saves automatic backups, or null unless this machine runs muster's etcd. */
 export function createBackupLoop(
-  context: ComponentContext & StoreOptions & { readonly admission: ClusterAdmissionState },
+  context: ComponentContext & StoreOptions & { readonly acceptance: MachineAcceptance },
   health: LocalServerHealth,
 ): ReconcileLoop | null {
-  const { running, registry, admin, admission } = context;
+  const { running, registry, admin, acceptance } = context;
   const parts = backupParts(context, { registry, admin });
   if (parts === null) return null;
   const backups = new AutomaticBackups({
     ...parts,
     // A refused machine may have the data of a cluster that was restored elsewhere.
-    knownRevision: () => (admission.refusal === null ? parts.knownRevision() : null),
+    knownRevision: () => (acceptance.refusal === null ? parts.knownRevision() : null),
     settings: () => running.config.backups,
     report: (backup) => health.report({ backup }),
   });

@@ -52,7 +52,7 @@ interface OfflineStart {
 }
 
 type Context = ComponentContext &
-  Pick<RestoreNoticeOptions, 'registry' | 'admin' | 'admission' | 'knownStore' | 'restart'>;
+  Pick<RestoreNoticeOptions, 'registry' | 'admin' | 'acceptance' | 'knownStore' | 'restart'>;
 
 interface MemberOptions extends Pick<BackupApiDependencies, 'files'> {
   readonly health: ServerHealthComponent;
@@ -70,23 +70,23 @@ export function createMembershipComponent(
   context: Context,
   options: MemberOptions,
 ): MembershipComponent | null {
-  const { running, registry, admin, admission, knownStore, restart, clock } = context;
+  const { running, registry, admin, acceptance, knownStore, restart, clock } = context;
   const { state, runtime, membership } = context.config;
   const { health, files } = options;
   if (membership === undefined) return null;
   const log = context.log.child({ component: 'member' });
   const shared = { registry, admin, membership, state, clock, log };
   const local = { runtime, bootId: running.machine.bootId, knownStore, restart };
-  const notices = new RestoreNoticeService({ ...shared, ...local, admission, health: health.own });
+  const notices = new RestoreNoticeService({ ...shared, ...local, acceptance, health: health.own });
   let leads = false;
   const isLeading = (): boolean => leads;
   let offlineStart: OfflineStart | null = null;
   const forbidOfflineStart = (reason: string): void => offlineStart?.forbid(reason);
   const onDenied = (): void => {
-    if (admission.refusal === deniedReason || membership.etcd !== null) return;
+    if (acceptance.refusal === deniedReason || membership.etcd !== null) return;
     if (notices.refusal !== null) return;
     // A refused machine also gives up leadership.
-    admission.refuse(deniedReason);
+    acceptance.refuse(deniedReason);
     // Never start this machine's units without etcd, because they have moved to other machines.
     forbidOfflineStart(deniedReason);
     log.error({}, deniedReason);

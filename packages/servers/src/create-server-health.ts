@@ -13,7 +13,7 @@ import type { DirectServerRequests } from './health/survey-servers.ts';
 import { EtcdMaintainer } from './maintenance/maintainer.ts';
 import { installedEtcdVersion } from './members/etcd-version.ts';
 import { etcdService, LocalEtcd } from './members/local-etcd.ts';
-import type { ClusterAdmissionState } from './notices/admission.ts';
+import type { MachineAcceptance } from './notices/machine-acceptance.ts';
 import { fetchEtcdReports } from './notices/ask-machines.ts';
 
 const checkEveryMs = 10_000;
@@ -32,12 +32,12 @@ export interface ServerHealthComponent {
 interface Context extends ComponentContext {
   readonly registry: Registry;
   readonly admin: EtcdAdmin;
-  readonly admission: ClusterAdmissionState;
+  readonly acceptance: MachineAcceptance;
   readonly metrics: Pick<Metrics, 'setSources'>;
 }
 
 export function createServerHealth(context: Context): ServerHealthComponent {
-  const { registry, admin, admission, metrics, clock, log } = context;
+  const { registry, admin, acceptance, metrics, clock, log } = context;
   const { membership, state } = context.config;
   const own = new LocalServerHealth();
   const isManaged = membership?.etcd === null;
@@ -70,7 +70,7 @@ export function createServerHealth(context: Context): ServerHealthComponent {
   const reporting = repeat(async () => {
     const current = own.current();
     // A refused machine may be a clone, which would overwrite the report of its original.
-    if (current === null || admission.refusal !== null) return;
+    if (current === null || acceptance.refusal !== null) return;
     if (registry.revision() === null) throw new Error('the store is not read or not trusted');
     await reporter.report(current);
   });
@@ -97,7 +97,7 @@ function directCalls(state: string): DirectServerRequests {
 }
 
 function createMaintainer(
-  { registry, admin, admission, clock, log }: Context,
+  { registry, admin, acceptance, clock, log }: Context,
   { machine, address, state }: Record<'machine' | 'address' | 'state', string>,
   { own, watch }: Pick<ServerHealthComponent, 'own' | 'watch'>,
 ): EtcdMaintainer {
@@ -111,7 +111,7 @@ function createMaintainer(
     log: log.child({ component: 'maintenance' }),
     report: (due) => own.report({ due }),
     survey: () => watch.look(),
-    isOwnMember: async () => admission.refusal === null && (await isOwnAddress(address)),
+    isOwnMember: async () => acceptance.refusal === null && (await isOwnAddress(address)),
     quotaBytes: () => new LocalEtcd(state).runningQuotaBytes(),
     installed: installedEtcdVersion,
     // With this job mode, the restart fails instead of replacing a queued stop job.

@@ -27,7 +27,7 @@ export { etcdEndpointAddresses, findEtcdMember, maxVoters } from './members/plan
 export { findAuthority } from './members/renew-certificates.ts';
 export { addServerToRoster } from './members/add-server.ts';
 export { trustRestoredEtcd } from './notices/accept-restored-store.ts';
-export { ClusterAdmissionState } from './notices/admission.ts';
+export { MachineAcceptance } from './notices/machine-acceptance.ts';
 export {
   fetchEtcdReport,
   fetchEtcdReports,

@@ -8,7 +8,7 @@ import type { Registry } from '@muster/registry';
 import { BusOsRebootServices } from '@muster/systemd';
 import type { LocalExecRunner } from '@muster/systemd';
 import { Apt, hasApt } from './apt/apt.ts';
-import { watchHost } from './host-checks.ts';
+import { repeatHostChecks } from './host-checks.ts';
 import { PackageInstaller } from './package-installer.ts';
 import { openBootStateFile, OsStateReporter, readOsVersion } from './os-state-reporter.ts';
 import { localEtcdMemberIds, otherEtcdServers } from './local-members.ts';
@@ -79,7 +79,7 @@ export async function createOsUpdates(
       rebootCommand: () => runCommand('reboot'),
     });
     void watchOutdatedUnits({ ...hostSources(systemd), clock, log, state }, signal);
-    void watchHost({ env, clock, log, state }, signal);
+    void repeatHostChecks({ env, clock, log, state }, signal);
     // Waiting for the loop could deadlock: the reboot command may wait for musterd to stop.
     await Promise.race([loop.run(signal), installer.run(signal), untilAborted(signal)]);
     await host.close();

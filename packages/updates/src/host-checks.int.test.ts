@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { VirtualClock } from '@muster/core/testing';
-import { watchHost } from './host-checks.ts';
+import { repeatHostChecks } from './host-checks.ts';
 import type { HostFindings } from './host-checks.ts';
 
 const ignore = (): void => undefined;
@@ -31,7 +31,7 @@ function check(): Promise<HostFindings | 'failed'> {
   return new Promise<HostFindings | 'failed'>((resolve) => {
     const log = { debug: ignore, info: ignore, warn: () => resolve('failed'), error: ignore };
     const state = { found: ({ host }: { host: HostFindings }) => resolve(host) };
-    void watchHost({ root, env, log, state, clock: new VirtualClock() }, stop.signal);
+    void repeatHostChecks({ root, env, log, state, clock: new VirtualClock() }, stop.signal);
   }).finally(() => stop.abort());
 }
 

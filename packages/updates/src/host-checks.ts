@@ -5,7 +5,7 @@ import script from './host-checks.sh';
 
 export type HostFindings = Pick<MachineOsStatus, 'otherRebooters' | 'oldDatabases'>;
 
-interface HostWatch extends ClockAndLog {
+interface HostCheckOptions extends ClockAndLog {
   readonly env: Environment;
   readonly state: { found(change: { host: HostFindings }): void };
   /** The directory that contains /etc, /usr and /proc, for tests. */
@@ -15,8 +15,11 @@ interface HostWatch extends ClockAndLog {
 const checkEveryMs = 60_000;
 
 /** Reports what host-checks.sh finds. After a failed check, the last result stays. Never rejects. */
-export async function watchHost(watch: HostWatch, signal: AbortSignal): Promise<void> {
-  const { env, clock, log, state, root = '' } = watch;
+export async function repeatHostChecks(
+  options: HostCheckOptions,
+  signal: AbortSignal,
+): Promise<void> {
+  const { env, clock, log, state, root = '' } = options;
   const command = ['sh', '-c', script, 'host-checks', root];
   let isFailing = false;
   while (!signal.aborted) {

@@ -170,7 +170,7 @@ describe('previews', () => {
     await cluster.root.setLimits('previews-wiki', { ...request, force: true });
   });
 
-  test('their limits change only together, and stay while there may be data', async () => {
+  test('the limits of a preview cannot be set, lose their ports, or be removed while it exists', async () => {
     const { root } = cluster;
     await setSecret('pr7-shop-key');
     await expect(root.setLimits('pr7-shop', { units: 99 })).rejects.toThrow(`limits of ${pool}`);

@@ -62,7 +62,7 @@ export function withPackageSettings(
   const endsUpgrade = record.upgrade !== undefined && install !== 'all';
   const stored = withRollback(
     snapshot,
-    endsUpgrade ? withRelease(record, null) : record,
+    endsUpgrade ? withOsRelease(record, null) : record,
     settings ?? {},
   );
   const hasOpenCanary = stored.canary !== undefined && stored.canary.isAbandoned !== true;
@@ -82,7 +82,7 @@ export function withPackageSettings(
   assertFeatureSupported(snapshot, release === undefined ? 'packages' : 'packageChoices');
   if (rollback === true) assertFeatureSupported(snapshot, 'packageRollback');
   if (upgrade !== undefined) assertMayUpgrade(snapshot, stored, upgrade);
-  const next = withRelease(
+  const next = withOsRelease(
     { ...stored, install, soakMs: soakMs ?? stored.soakMs },
     release,
     upgrade,
@@ -125,7 +125,7 @@ function assertMayUpgrade(
 }
 
 /** Without `wanted`, the release only confirms sources that the user has changed. */
-function withRelease(
+function withOsRelease(
   { failedUpgrade, ...updates }: PackageUpdates,
   release: Settings['release'],
   wanted?: Settings['upgrade'],

@@ -17,7 +17,7 @@ export interface TimerState {
   readonly last?: number | undefined;
   readonly next?: number | undefined;
   readonly run?: TimerJobRun | undefined;
-  /** The run before `run`, whose result counts until `run` has one. */
+  /** The run before `run`. It is reported only while `run` is still running. */
   readonly previous?: TimerJobRun | undefined;
 }
 

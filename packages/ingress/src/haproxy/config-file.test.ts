@@ -130,15 +130,19 @@ test.each<[string[], boolean]>([
   expect(config.includes('redirect prefix https://a.test ')).toBe(isRedirected);
 });
 
-test.each([true, false])('with a temporary certificate (%s), working sites stay', (isTemporary) => {
-  const root = { path: '/', isPlain: false };
-  const certificate = { name: 'c', revision: 1, ...(isTemporary && { isTemporary }) };
-  const hosts = [
-    { host: 'a.test', paths: [{ ...root, wasPlain: true as const }] },
-    { host: 'www.a.test', paths: [{ ...root, isPlain: true, redirectTo: 'a.test' }] },
-  ].map((each) => ({ ...each, certificate, isClosed: false }));
-  const structure = { hosts, directives: [], thumbprint: null, isPartial: false };
-  const redirects = renderHaproxyConfig(structure, {}, site).match(/http-request redirect/g) ?? [];
-  expect(redirects).toHaveLength(isTemporary ? 0 : 2);
-  expect(renderCrtList(structure).text).toContain(' a.test\n');
-});
+test.each([true, false])(
+  'sites that worked over HTTP are redirected only if the certificate is not temporary (temporary: %s)',
+  (isTemporary) => {
+    const root = { path: '/', isPlain: false };
+    const certificate = { name: 'c', revision: 1, ...(isTemporary && { isTemporary }) };
+    const hosts = [
+      { host: 'a.test', paths: [{ ...root, wasPlain: true as const }] },
+      { host: 'www.a.test', paths: [{ ...root, isPlain: true, redirectTo: 'a.test' }] },
+    ].map((each) => ({ ...each, certificate, isClosed: false }));
+    const structure = { hosts, directives: [], thumbprint: null, isPartial: false };
+    const redirects =
+      renderHaproxyConfig(structure, {}, site).match(/http-request redirect/g) ?? [];
+    expect(redirects).toHaveLength(isTemporary ? 0 : 2);
+    expect(renderCrtList(structure).text).toContain(' a.test\n');
+  },
+);

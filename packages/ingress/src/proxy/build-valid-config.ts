@@ -63,26 +63,26 @@ export async function buildValidProxyConfig(
   const build = (values: Values): StaticProxyConfig =>
     buildStaticProxyConfig(wanted, stored.structure, values, passwords.files);
   const verdicts = new Map<string | null, string | null>([[runs, null]]);
-  const admission = new ValueAdmission(has, async (values) => {
+  const trial = new CredentialTrial(has, async (values) => {
     const candidate = build(values);
     const hash = proxyConfigHash(candidate);
     if (!verdicts.has(hash)) verdicts.set(hash, await parts.host.check(candidate, signal));
     return verdicts.get(hash) ?? null;
   });
-  await admit(admission, changes, directives);
+  await tryChanges(trial, changes, directives);
   const refused = [
     ...failed,
-    ...[...admission.refused].map(([credential, message]) => ({ credential, message })),
+    ...[...trial.refused].map(([credential, message]) => ({ credential, message })),
     ...passwords.refused,
   ];
   const deferred = [...wants.values()].filter(
     ({ name, revision }) =>
-      admission.values.get(name)?.revision !== revision &&
+      trial.values.get(name)?.revision !== revision &&
       !refused.some(({ credential }) => credential === name),
   );
   deferred.push(...passwords.deferred);
   const isPartial = stored.structure.isPartial && deferred.length > 0;
-  const structure = { ...build(admission.values), isPartial };
+  const structure = { ...build(trial.values), isPartial };
   return { structure, refused, deferred, problem: problem ?? passwords.problem };
 }
 
@@ -94,29 +94,29 @@ function availableValues(structure: StaticProxyConfig, onDisk: ReadonlySet<strin
   );
 }
 
-async function admit(
-  admission: ValueAdmission,
+async function tryChanges(
+  trial: CredentialTrial,
   changes: readonly ValueChange[],
   directives: ProxyConfigRequest['directives'],
 ): Promise<void> {
   const single =
     directives === 'one' ? changes.filter(([name]) => isDirectiveCredential(name)) : [];
   const together = changes.filter((change) => !single.includes(change));
-  if ((await admission.take(together)) !== null) {
+  if ((await trial.take(together)) !== null) {
     // Recheck the old credentials too: one may name a removed host, or HAProxy was upgraded.
-    if ((await admission.take([])) !== null) {
-      const old = [...admission.values];
-      admission.values = new Map();
-      const message = await admission.take([]);
+    if ((await trial.take([])) !== null) {
+      const old = [...trial.values];
+      trial.values = new Map();
+      const message = await trial.take([]);
       if (message !== null) throw new Error(`HAProxy refuses the file of musterd: ${message}`);
-      await admission.takeMost(old);
+      await trial.takeMost(old);
     }
-    await admission.takeMost(together);
+    await trial.takeMost(together);
   }
   for (const change of single) {
-    if ((await admission.take([change])) !== null) continue;
+    if ((await trial.take([change])) !== null) continue;
     // Directives that were rejected may depend on the one just accepted, so retry them later.
-    for (const [name] of single) admission.refused.delete(name);
+    for (const [name] of single) trial.refused.delete(name);
     return;
   }
 }
@@ -173,7 +173,7 @@ type Values = ReadonlyMap<string, ProxyCredential>;
 const maxEntangled = 8;
 
 /** Finds the changes that HAProxy accepts by trial, as its errors do not name the credential. */
-class ValueAdmission {
+class CredentialTrial {
   values: Values;
   /** HAProxy's error message for each rejected credential, by name. */
   readonly refused = new Map<string, string>();

@@ -16,7 +16,7 @@ export function planWarnings(
     ...deadServerWarnings(hosts, cluster),
     ...packageWarnings(hosts, cluster, newPackages),
     ...soakWarnings(hosts, cluster),
-    ...releaseWarnings(hosts, cluster),
+    ...osReleaseWarnings(hosts, cluster),
     ...hostnameWarnings(hosts, names),
     ...(newPackages.length > 0 && names.length > 0
       ? [`only the named hosts get ${newPackages.join(', ')}: name ${names.join(', ')} too`]
@@ -54,7 +54,7 @@ function soakWarnings(hosts: readonly HostPlan[], { soaking = [] }: ClusterFacts
     );
 }
 
-function releaseWarnings(hosts: readonly HostPlan[], { releases = [] }: ClusterFacts): string[] {
+function osReleaseWarnings(hosts: readonly HostPlan[], { releases = [] }: ClusterFacts): string[] {
   const unnamed = releases.filter(({ machine }) => !hosts.some(({ id }) => id === machine));
   const machines = [
     ...hosts.map(({ shown, release }) => ({ hostname: shown, release })),

@@ -6,7 +6,7 @@ import {
   StoreUntrustedError,
 } from '@muster/core';
 import type { Clock, LeaseTerm, Revision, Unsubscribe } from '@muster/core';
-import { RegistrationAdmission } from './admission.ts';
+import { RegistrationThrottle } from './registration-throttle.ts';
 import { LeaseReplacer } from './lease-exchange.ts';
 import { LeaseListeners } from './lease-listeners.ts';
 import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
@@ -62,7 +62,7 @@ export class PresenceHeartbeat {
     this.#parts = {
       ...options,
       record: this.#record,
-      admission: new RegistrationAdmission(options.clock, this.#closing.signal),
+      throttle: new RegistrationThrottle(options.clock, this.#closing.signal),
       listeners: this.listeners,
       facts: () => this.#currentFacts(),
       closing: this.#closing.signal,

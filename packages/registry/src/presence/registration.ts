@@ -1,4 +1,4 @@
-import type { RegistrationAdmission } from './admission.ts';
+import type { RegistrationThrottle } from './registration-throttle.ts';
 import { detectDuplicateMachine } from './duplicate-machine.ts';
 import type { LeaseListeners } from './lease-listeners.ts';
 import type { PresenceOptions, PresenceSession, RegisterOptions } from './presence-options.ts';
@@ -10,7 +10,7 @@ import { put, remove, unchanged, getKey } from '../store/store.ts';
 /** The parts of `Presence` that are needed to begin a session. */
 export interface RegistrationContext extends PresenceOptions {
   readonly record: OwnPresenceStore;
-  readonly admission: RegistrationAdmission;
+  readonly throttle: RegistrationThrottle;
   readonly listeners: LeaseListeners;
   readonly facts: () => PresenceContent;
   readonly closing: AbortSignal;
@@ -60,7 +60,7 @@ export async function registerOnNewLease(
   // `OnPartition=stop` must be stopped before the new lease could keep them running.
   if (present?.record?.machine.bootId !== bootId) {
     await parts.listeners.notifyEnd(clock.monotonic(), ttlSeconds * 1000);
-    present = await parts.admission.wait(parts.record, present);
+    present = await parts.throttle.wait(parts.record, present);
   }
   await detectDuplicateMachine({ ...parts, present, bootId, ttlSeconds });
   const sentAt = clock.monotonic();

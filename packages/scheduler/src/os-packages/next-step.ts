@@ -165,12 +165,12 @@ function followMachine(context: PackageContext, updates: PackageUpdates, id: str
   if (state === 'ready' && reboot?.state !== 'draining')
     return fail('It has rebooted or was uncordoned before it could install.');
   // For other machines, the reboot task reports a problem and keeps the slot, as without packages.
-  const isJudged = canary !== undefined || updates.rollback === true;
-  if (isJudged && reboot?.problem !== undefined)
+  const stopsOnProblem = canary !== undefined || updates.rollback === true;
+  if (stopsOnProblem && reboot?.problem !== undefined)
     return fail(`Its update has failed: ${reboot.problem}`);
   if (!snapshot.machines.has(id)) {
     if (canary === undefined && reboot === undefined) return write(withMachineUpdated(updates, id));
-    const isLost = isJudged && reboot?.state !== 'rebooting' && context.isLongAbsent(id);
+    const isLost = stopsOnProblem && reboot?.state !== 'rebooting' && context.isLongAbsent(id);
     return isLost ? fail('It has become unreachable.') : wait;
   }
   if (state !== 'booted') return wait;

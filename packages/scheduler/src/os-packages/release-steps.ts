@@ -9,7 +9,7 @@ import {
 } from '@muster/core';
 import type { Canary, ClusterSnapshot, FailedUpgrade, PackageUpdates } from '@muster/core';
 
-interface ReleaseContext {
+interface OsReleaseContext {
   readonly snapshot: ClusterSnapshot;
   /** The current time in ms since the epoch. */
   readonly at: number;
@@ -22,7 +22,7 @@ interface ReleaseContext {
  * steps go first, so that a refused upgrade never begins, and a failed one is never repeated.
  */
 export function nextReleaseRecord(
-  context: ReleaseContext,
+  context: OsReleaseContext,
   updates: PackageUpdates,
 ): PackageUpdates | null {
   const { snapshot, at, isFrozen } = context;

@@ -48,7 +48,7 @@ const flappingRunMs = 120_000;
 /** The state of a flapping unit may be five minutes old, because its writes are rate-limited. */
 const flappingSteadyMs = 6 * 60_000;
 
-function isJudged(model: Model, canary: Canary, name: string): boolean {
+function countsAgainstUpdate(model: Model, canary: Canary, name: string): boolean {
   return !isExcused(canary, name) && !isBeingDeployed(model, name, canary.machine);
 }
 
@@ -57,7 +57,11 @@ export function unusualCrashes(model: Model, updates: PackageUpdates, canary: Ca
   const { machine, soak } = canary;
   return [...(model.hosts.get(machine)?.placed.keys() ?? [])].sort().flatMap((name) => {
     const { crash, hash } = reportedState(model, name, machine) ?? {};
-    if (crash === undefined || crash.result === 'success' || !isJudged(model, canary, name))
+    if (
+      crash === undefined ||
+      crash.result === 'success' ||
+      !countsAgainstUpdate(model, canary, name)
+    )
       return [];
     // The state still has the crash of a file that a deploy has just replaced.
     if (hash !== hashOnCanary(model, canary, name)) return [];
@@ -75,7 +79,7 @@ export function isRecoveringFromCrash(model: Model, canary: Canary): boolean {
     const { result = 'success' } = reportedState(model, name, machine)?.crash ?? {};
     const condition = conditionOn(model, name, machine);
     const isDown = condition === 'restarting' || condition === 'starting';
-    return result !== 'success' && isDown && isJudged(model, canary, name);
+    return result !== 'success' && isDown && countsAgainstUpdate(model, canary, name);
   });
 }
 
@@ -95,7 +99,7 @@ export function unitFailures(
 ): { readonly unit: string; readonly why: string }[] {
   const { machine } = canary;
   const crashes = unusualCrashes(model, updates, canary).filter(({ isIsolated }) => !isIsolated);
-  const counts = (name: string): boolean => isJudged(model, canary, name);
+  const counts = (name: string): boolean => countsAgainstUpdate(model, canary, name);
   const names = [...(model.hosts.get(machine)?.placed.keys() ?? [])].filter(counts);
   const failures = names.sort().flatMap((unit) => {
     if (healthStatusOn(model, unit, machine) === 'failing')

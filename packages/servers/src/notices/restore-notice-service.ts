@@ -14,7 +14,7 @@ import { hostOfEndpoint } from '@muster/registry';
 import type { LocalServerHealth } from '../health/local-server-health.ts';
 import { etcdService } from '../members/local-etcd.ts';
 import type { MemberContext } from '../members/member-context.ts';
-import type { ClusterAdmissionState } from './admission.ts';
+import type { MachineAcceptance } from './machine-acceptance.ts';
 import { RestoreNoticeHandler } from './follow-notices.ts';
 import { lastKnownAddresses, MachineAddressFile } from './known-machines.ts';
 import { verifyNoticeWithLocalCa } from './notice-files.ts';
@@ -28,7 +28,7 @@ export interface RestoreNoticeOptions extends MemberContext {
   readonly runtime: string;
   readonly bootId: string;
   readonly knownStore: EtcdIdentityFile;
-  readonly admission: ClusterAdmissionState;
+  readonly acceptance: MachineAcceptance;
   readonly health: LocalServerHealth;
   readonly restart: () => void;
 }
@@ -265,13 +265,13 @@ export class RestoreNoticeService implements LocalEtcdStatusApi {
   }
 
   #refuse(): void {
-    const { admission, registry, log } = this.#options;
+    const { acceptance, registry, log } = this.#options;
     const reason = this.refusal;
     if (reason === null) return;
     this.#hooks?.forbidOfflineStart(reason);
-    if (admission.refusal === reason) return;
+    if (acceptance.refusal === reason) return;
     // A refused musterd also gives up its leadership.
-    admission.refuse(reason);
+    acceptance.refuse(reason);
     log.error({}, reason);
     // Force a check of the store's identity. `objection` now fails it, which halts the agent.
     registry.identity.verify().catch(() => undefined);

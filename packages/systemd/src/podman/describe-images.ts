@@ -98,7 +98,7 @@ async function pullNewest(
       // `Digest` stands for one architecture, so that of the index comes first.
       const known = [...all.filter((each) => each !== Digest), Digest];
       const candidates = [...new Set([...known.filter((each) => each === pinned), ...known])];
-      const digests = await withCurrentIndexFirst(store, image, candidates, Digest);
+      const digests = await preferCurrentDigestOfTag(store, image, candidates, Digest);
       reference = await pullFirst(
         store,
         image,
@@ -119,7 +119,7 @@ async function pullNewest(
  * that, as for a tag without an index.
  * @param ofImage - the digest that stands for this machine's architecture alone
  */
-async function withCurrentIndexFirst(
+async function preferCurrentDigestOfTag(
   { podman }: ImageStore,
   { source, globalArgs, pullArgs }: NeededImage,
   digests: readonly string[],

@@ -45,12 +45,17 @@ function overlapOf(
 ): Violation[] {
   const from = Math.max(first.from, second.from);
   const until = Math.min(first.until, second.until);
-  if (first.unit === second.unit || until <= from || !isJudged(evidence, template, from)) return [];
+  if (first.unit === second.unit || until <= from || !isUndisturbed(evidence, template, from))
+    return [];
   const text = `${first.unit} and ${second.unit} were both down at ${clockTime(from)}`;
   return [{ invariant: 'B1', text }];
 }
 
-function isJudged({ rounds, faults, requests }: Evidence, template: string, at: number): boolean {
+function isUndisturbed(
+  { rounds, faults, requests }: Evidence,
+  template: string,
+  at: number,
+): boolean {
   const round = rounds.find(({ from, until }) => at >= from && at <= until);
   if (round === undefined) return false;
   const isFaulty = faults.some(({ from }) => from >= round.from && from <= at);

@@ -166,11 +166,11 @@ test('a source of low priority does not stand in for one that was never read', a
 test("a new label is accepted at once, and a new origin once the system's apt has it", async () => {
   await have('app');
   await freeze();
-  box.repository.releaseLines.set('stable', 'Origin: Test\nLabel: New\nSuite: stable');
+  box.repository.osReleaseLines.set('stable', 'Origin: Test\nLabel: New\nSuite: stable');
   await box.repository.publish('app', '2');
   expect(await planned('all')).toBe('app=2');
   await install();
-  box.repository.releaseLines.set('stable', 'Origin: New\nLabel: New\nSuite: stable');
+  box.repository.osReleaseLines.set('stable', 'Origin: New\nLabel: New\nSuite: stable');
   await box.repository.publish('app', '3');
   expect(await freeze()).toMatchObject({
     plan: [],
@@ -187,7 +187,7 @@ test("a new label is accepted at once, and a new origin once the system's apt ha
 
 test('install=security takes point releases, respects pins, and ignores the next release', async () => {
   const name = (suite: 'stable' | 'stable-security', codename: string) =>
-    box.repository.releaseLines.set(
+    box.repository.osReleaseLines.set(
       suite,
       `Origin: Debian\nSuite: ${suite}\nCodename: ${codename}`,
     );
@@ -268,7 +268,7 @@ test('the next release needs a confirmation, even if base-files is held', async 
 });
 
 test("the next release's security suite is left out until that release is confirmed", async () => {
-  box.repository.releaseLines.set(
+  box.repository.osReleaseLines.set(
     'stable-security',
     'Origin: Debian\nSuite: stable-security\nCodename: forky-security',
   );

@@ -28,7 +28,7 @@ import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/f
 import type { FileLocation, OptionWithLocation } from '@muster/project-files';
 import { maxSecretScanBytes } from './content-checks.ts';
 import { foreignProgramWarnings } from './foreign-programs.ts';
-import { layersBesideFilter } from './layers-beside.ts';
+import { siblingLayersFilter } from './sibling-layers.ts';
 import { displayPath, MissingSourceError, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';
 import { manifestOf } from './read-bundle.ts';
@@ -96,7 +96,7 @@ export class FileSourceResolver {
         const points = pointsIn(file, source, (other) => entriesOf(other, bundles));
         const whole = this.#withMountPoints(read, points);
         const folder = this.#reader.origin.folderOf(option.path);
-        const filter = source.option === 'Files' ? layersBesideFilter(read, folder, file) : null;
+        const filter = source.option === 'Files' ? siblingLayersFilter(read, folder, file) : null;
         return this.#reader.bundleToShip(whole, { unit, place: fileSourceName(source) }, filter);
       });
       if (typeof bundle !== 'string') {

@@ -12,7 +12,7 @@ import type { TarListingOptions } from './archive-listing.ts';
 import { diskSourceLocator } from './disk-listing.ts';
 import { download, listDownloadedFile } from './download.ts';
 import { isFinderMetadata } from './ignore-rules.ts';
-import type { EntryFilter } from './layers-beside.ts';
+import type { EntryFilter } from './sibling-layers.ts';
 import type { FileSourceListing, FileSourceLocator } from './listing.ts';
 import { changedWhileReadMessage, FileSourceError } from './local-bundle.ts';
 import type { BuildOutputs, LocalBundle } from './local-bundle.ts';

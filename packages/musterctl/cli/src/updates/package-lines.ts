@@ -12,7 +12,7 @@ import type { OsUpdatesBody, PackageSkipsBody } from '@muster/protocol';
 import { labelAndEscape } from '@muster/cli-base/output/machine-label';
 import { formatTable } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';
-import { releaseLines } from './release-lines.ts';
+import { osReleaseLines } from './release-lines.ts';
 
 type Rollout = NonNullable<OsUpdatesBody['packageRollouts']>[number];
 type Row = OsUpdatesBody['machines'][number];
@@ -30,7 +30,7 @@ export function packageLines(body: OsUpdatesBody, display: Display): string[] {
     const notes = [
       `Packages of the group ${rollout.group}: ${packageSettings(rollout)}, frozen ${ageText(rollout.frozenAt, display.now)} ago`,
       ...stageLines(rollout, display),
-      ...releaseLines(rollout, rows),
+      ...osReleaseLines(rollout, rows),
       ...rollbackLines(rollout, rows),
       ...leftOutLines(rollout, rows),
     ];

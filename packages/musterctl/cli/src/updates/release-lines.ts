@@ -21,7 +21,7 @@ const runtimes = new Set([
 ]);
 
 /** The lines of `musterctl updates` about a release upgrade that is pending or has failed. */
-export function releaseLines(rollout: Rollout, rows: readonly Row[]): string[] {
+export function osReleaseLines(rollout: Rollout, rows: readonly Row[]): string[] {
   const { group, failedUpgrade } = rollout;
   if (failedUpgrade !== undefined) {
     const { release, isRefused, reasons } = failedUpgrade;
@@ -82,7 +82,10 @@ function runtimeChanges({ changes }: Packages): string[] {
 }
 
 /** Says what follows from `updates set release=`, with or without a codename. */
-export function releaseAdvice({ groups, packageRollouts }: OsUpdatesBody, group: string): string[] {
+export function osReleaseAdvice(
+  { groups, packageRollouts }: OsUpdatesBody,
+  group: string,
+): string[] {
   const { release, canary } = packageRollouts?.find((each) => each.group === group) ?? {};
   if (release == null) {
     if (canary?.release === undefined || canary.failure !== null) return [];

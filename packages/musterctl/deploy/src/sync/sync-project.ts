@@ -125,7 +125,8 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     last.fingerprint === (await fingerprintVariables(sync, last.project, last.variables));
   const cached = isCurrent ? last : null;
   if (cached !== null) assertOnlySync(sync, cached.project);
-  if (cached !== null && (await staysUndone(sync, cached))) return report(sync, cached, undoStays);
+  if (cached !== null && (await staysUndone(sync, cached)))
+    return report(sync, cached, skippedAfterUndo);
   let drift: Drift | null = null;
   if (cached !== null && isKnown(sync, cached)) {
     drift = await readDrift(sync, cached);
@@ -206,7 +207,7 @@ async function syncChange(
   const content = { ...source, project: read.project, units, hash, ...(inputs && { inputs }) };
   lastRead.save(content);
   assertOnlySync(sync, content.project);
-  if (await staysUndone(sync, content)) return report(sync, content, undoStays);
+  if (await staysUndone(sync, content)) return report(sync, content, skippedAfterUndo);
 
   const drift = isKnown(sync, content) ? (earlier.drift ?? (await readDrift(sync, content))) : null;
   if (isKnown(sync, content) && !needsApply(drift, sync.options)) {
@@ -289,7 +290,7 @@ interface Outcome {
   readonly drift: Drift | null;
 }
 
-const undoStays: Outcome = { plan: null, drift: { cause: 'undo', units: [] } };
+const skippedAfterUndo: Outcome = { plan: null, drift: { cause: 'undo', units: [] } };
 
 async function report(
   sync: Sync,

@@ -9,7 +9,7 @@ import type { OutputOptions } from '@muster/cli-base/output/print-data';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { downtimeLines } from '../../updates/downtime-lines.ts';
 import { listSkippedVersions } from '../../updates/package-lines.ts';
-import { releaseAdvice } from '../../updates/release-lines.ts';
+import { osReleaseAdvice } from '../../updates/release-lines.ts';
 import {
   hostnameLookup,
   updateGroupLines,
@@ -176,7 +176,7 @@ async function change(
   if (output === 'text') {
     terminal.print(updateGroupLines(group, body.group, all).join('\n'));
     if (patch?.release !== undefined)
-      for (const line of releaseAdvice(all, group)) terminal.print(line);
+      for (const line of osReleaseAdvice(all, group)) terminal.print(line);
     const downtime =
       (patch?.install ?? patch?.release) &&
       (await readAdvice(terminal, downtimeLines(client, all, group)));

@@ -85,7 +85,7 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
     );
   addSyncOptions(verb).action(async (stack: string, url?: string) => {
     const options = verb.optsWithGlobals<NewOptions>();
-    if (stack !== 'sync') assertNothingForSync(verb, url);
+    if (stack !== 'sync') refuseSyncArguments(verb, url);
     const lines = await write(stack, { ...options, ...(url && { url }) }, context);
     context.terminal.print(lines.join('\n'));
   });
@@ -99,7 +99,7 @@ function addSyncOptions(verb: Command): Command {
     .option('-y, --yes', "accept the git host's keys without asking");
 }
 
-function assertNothingForSync(verb: Command, url: string | undefined): void {
+function refuseSyncArguments(verb: Command, url: string | undefined): void {
   const given = verb.options.find(
     (option) => option.helpGroupHeading === syncHeading && option.attributeName() in verb.opts(),
   );

@@ -1,6 +1,6 @@
 import { machineIdMismatchMessage, ConfigError, DuplicateIdMarkerFile } from '@muster/host';
 import type { Config } from '@muster/host';
-import { ClusterAdmissionState, checkCertificateExpiry } from '@muster/servers';
+import { MachineAcceptance, checkCertificateExpiry } from '@muster/servers';
 import type { DaemonOptions } from './daemon-context.ts';
 
 const duplicateReason =
@@ -17,13 +17,13 @@ export function assertJoinedMachineId({ membership }: Config, machine: string): 
  * local files already show that, or else the API would serve requests for a moment after each
  * start.
  */
-export async function createMachineAdmission(
+export async function createMachineAcceptance(
   { config, hasAgent, clock, log }: DaemonOptions,
   bootId: string,
-): Promise<ClusterAdmissionState> {
+): Promise<MachineAcceptance> {
   const isManaged = config.membership?.etcd === null;
   const expiry = isManaged ? await checkCertificateExpiry(config.state, clock.now()) : null;
-  if (expiry !== null || !hasAgent) return new ClusterAdmissionState(expiry);
+  if (expiry !== null || !hasAgent) return new MachineAcceptance(expiry);
   const refusedIn = await new DuplicateIdMarkerFile(config.runtime, log).load(bootId);
-  return new ClusterAdmissionState(refusedIn === bootId ? duplicateReason : null);
+  return new MachineAcceptance(refusedIn === bootId ? duplicateReason : null);
 }

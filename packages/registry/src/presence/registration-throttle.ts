@@ -19,7 +19,7 @@ interface TimedRecord<T> {
  * with its writes. If all machines registered and wrote their states at once, they would lose their
  * new leases again and again.
  */
-export class RegistrationAdmission {
+export class RegistrationThrottle {
   readonly #clock: Clock;
   readonly #closing: AbortSignal;
   /** When the wait began. A read that fails does not end it. */

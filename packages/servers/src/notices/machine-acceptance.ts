@@ -5,7 +5,7 @@ import { linkSignals, untilAborted } from '@muster/core';
  * machine-id is alive. A refused musterd keeps running, and its API returns the reason. If it
  * exited, systemd would restart it again and again, and clients would not see the reason.
  */
-export class ClusterAdmissionState {
+export class MachineAcceptance {
   #refusal: string | null;
   /** Aborts when `refusal` changes. */
   #changed = new AbortController();
@@ -24,7 +24,7 @@ export class ClusterAdmissionState {
     this.#change(reason);
   }
 
-  admit(): void {
+  accept(): void {
     this.#change(null);
   }
 
@@ -32,7 +32,7 @@ export class ClusterAdmissionState {
    * Runs the work whenever the machine is not refused. Resolves when the signal aborts.
    * @param work - has to end when its own signal aborts
    */
-  async whileAdmitted(
+  async whileAccepted(
     work: (signal: AbortSignal) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {

@@ -14,7 +14,7 @@ export type EntryFilter = (entries: readonly ManifestEntry[]) => readonly Manife
  * @param folder - the folder of the unit file or drop-in
  * @returns null for any other source
  */
-export function layersBesideFilter(
+export function siblingLayersFilter(
   { path: top, isAllowed }: LocalBundle,
   folder: string,
   { options }: UnitFile,

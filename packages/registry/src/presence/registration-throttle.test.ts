@@ -1,10 +1,10 @@
 import { VirtualClock } from '@muster/core/testing';
-import { RegistrationAdmission } from './admission.ts';
+import { RegistrationThrottle } from './registration-throttle.ts';
 
 /** The reads have these durations, and the last is repeated. A negative one fails after that time. */
 function setUp(durations: readonly number[], fastest = 0) {
   const [clock, stop] = [new VirtualClock(), new AbortController()];
-  const admission = new RegistrationAdmission(clock, stop.signal);
+  const throttle = new RegistrationThrottle(clock, stop.signal);
   const times: number[] = [];
   const readMs = { last: 0, fastest };
   const read = async (): Promise<number> => {
@@ -15,7 +15,7 @@ function setUp(durations: readonly number[], fastest = 0) {
     readMs.last = ms;
     return times.length;
   };
-  const register = async (): Promise<number> => admission.wait({ read, readMs }, await read());
+  const register = async (): Promise<number> => throttle.wait({ read, readMs }, await read());
   return { clock, stop, times, register };
 }
 
