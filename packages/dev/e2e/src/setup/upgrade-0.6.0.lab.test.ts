@@ -108,7 +108,7 @@ test('0.6.0 also runs a Compose project, and a project with a disk image that fo
   await withRelease(`git init -q --bare -b main ${originOf('notes')}
     (cd notes; git init -qb main; ${push('notes')})
     musterctl new sync --yes file://${originOf('notes')}; musterctl apply --yes sync`);
-  await untilText(() => withRelease('musterctl status notes'), /Follows: branch main/, 300_000);
+  await untilText(() => withRelease('musterctl status'), /notes follows branch main/, 300_000);
   await untilAllHaveOneRow();
   expect((await onAll('findmnt /var/lib/notes || true')).join()).toContain('/dev/loop');
 });
@@ -152,7 +152,7 @@ test('setup upgrades it without a failed request or a restarted unit', async () 
   const settings = await laptop.sh('musterctl cluster');
   expect(settings).toContain('encryption=on');
   expect(settings).toContain('firewall-etcd=closed');
-  expect(await laptop.sh('musterctl status notes')).toContain('Follows: branch main');
+  expect(await laptop.sh('musterctl status')).toContain('notes follows branch main');
 });
 
 test('the old timer deploys the next push, and the snapshots of 0.6.0 are listed', async () => {
