@@ -3,7 +3,7 @@
 import { putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { SyncedCluster } from '@muster/lab/fixtures/synced-cluster';
 import { untilText, waitFor } from '@muster/lab/lab';
-import { secretsGuideBlock as block } from './secrets-guide.ts';
+import { secretsGuideBlock as block } from '../projects/secrets-guide.ts';
 
 jest.setTimeout(300_000);
 
