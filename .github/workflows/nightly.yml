@@ -1,5 +1,5 @@
-# Each night, all tests run, and the simulations try seeds that they have not had before. The release
-# runs this workflow too.
+# Each night, all tests run, in one job for each feature of docs/internals/architecture.md, and the
+# simulations try seeds that they have not had before. The release runs this workflow too.
 name: Nightly
 
 on:
@@ -16,9 +16,51 @@ defaults:
     shell: bash
 
 jobs:
-  all:
+  checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 300
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          cache: npm
+      # It also fails if a test file belongs to no feature, and so to no job.
+      - run: npm run check
+      - name: Start and remove the example cluster
+        run: |
+          sudo env "PATH=$PATH" CI=true npm run up
+          sudo env "PATH=$PATH" CI=true npm run down
+
+  features:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    outputs:
+      names: ${{ steps.table.outputs.names }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          cache: npm
+      - id: table
+        name: Read the table of features
+        run: |
+          names=$(scripts/test --features | jq --raw-input --null-input --compact-output '[inputs]')
+          echo "names=$names" >>"$GITHUB_OUTPUT"
+
+  feature:
+    needs: features
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    strategy:
+      fail-fast: false
+      matrix:
+        feature: ${{ fromJSON(needs.features.outputs.names) }}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -35,14 +77,15 @@ jobs:
           sudo apt-get install -y debian-archive-keyring
       - name: Install micromamba, which gets an rclone that serves S3
         uses: mamba-org/setup-micromamba@v2
-      - name: Run all tests
+      - name: Run all tiers of the feature
         env:
           DEBIAN_MIRROR: ${{ vars.DEBIAN_MIRROR }}
-        run: sudo env "PATH=$PATH" "DEBIAN_MIRROR=${DEBIAN_MIRROR:?set this variable of the repository to the URL of a Debian mirror}" .ci/run --all
+          FEATURE: ${{ matrix.feature }}
+        run: sudo env "PATH=$PATH" "DEBIAN_MIRROR=${DEBIAN_MIRROR:?set this variable of the repository to the URL of a Debian mirror}" CI=true scripts/test "--feature=$FEATURE"
       - if: failure()
         uses: actions/upload-artifact@v7
         with:
-          name: test-results-all
+          name: test-results-feature-${{ matrix.feature }}
           path: test-results
 
   seeds:

@@ -1,4 +1,5 @@
-# Each push gets the checks and `npm test`. The release runs this workflow too.
+# Each push and pull request gets the checks, `npm test`, and the gate's tests that need no machines.
+# The release runs this workflow too.
 name: Test
 
 on:
@@ -39,4 +40,26 @@ jobs:
         uses: actions/upload-artifact@v7
         with:
           name: test-results-node-${{ matrix.node }}
+          path: test-results
+
+  without-machines:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Some process tests build earlier commits.
+          fetch-depth: 0
+          persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 24
+          cache: npm
+      # As root, it installs the programs that the tests need.
+      - name: Run the simulation, property and process tests
+        run: sudo env "PATH=$PATH" CI=true scripts/test --lab '\.(sim|property|process)\.test\.ts$'
+      - if: failure()
+        uses: actions/upload-artifact@v7
+        with:
+          name: test-results-without-machines
           path: test-results

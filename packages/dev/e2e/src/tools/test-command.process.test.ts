@@ -1,5 +1,6 @@
 // suite: nightly
-import { spawnSync } from 'node:child_process';
+// needs: git
+import { execFileSync, spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -89,6 +90,67 @@ test('--needs prints the needs of one tier', () => {
     'b.int.test.ts': `// needs: root:sid\n// suite: nightly\n${passing}`,
   });
   expect(runTests(['--lab', '--needs'])).toMatchObject({ status: 0, output: 'root:trixie\n' });
+});
+
+describe('with a table of features', () => {
+  const git = (...args: string[]) =>
+    execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args], {
+      cwd: checkout,
+      stdio: 'pipe',
+    });
+  const commit = () => git('commit', '--all', '--message=change');
+
+  beforeEach(() => {
+    fs.mkdirSync(join(checkout, 'docs/internals'), { recursive: true });
+    fs.writeFileSync(
+      join(checkout, 'docs/internals/architecture.md'),
+      '## Features\n| | | |\n|-|-|-|\n| `one` | `a/one` | none |\n| `two` | `a/two` | `a/three` |\n',
+    );
+    write({
+      'one.test.ts': passing,
+      'two.test.ts': passing.repeat(2),
+      'three.int.test.ts': `// suite: nightly\n${passing.repeat(4)}`,
+    });
+  });
+
+  test('--feature runs all tiers of one row, and --features names the rows', () => {
+    expect(runTests(['--feature=two'])).toMatchObject({ status: 0, total: '6 passed, 0 failed' });
+    expect(runTests(['--features'])).toMatchObject({ status: 0, output: 'one\ntwo\n' });
+    const output = "test: there is no feature 'ten'; use one, two\n";
+    expect(runTests(['--feature=ten'])).toMatchObject({ status: 1, output });
+  });
+
+  test('--list prints the files and the time of their labs, and runs nothing', () => {
+    write({ 'one.a.lab.test.ts': '// lab: 100 s, busy\n', 'one.b.lab.test.ts': '' });
+    expect(runTests(['--feature=one', '--list'])).toMatchObject({
+      status: 0,
+      output: `packages/a/src/one.a.lab.test.ts
+packages/a/src/one.b.lab.test.ts
+packages/a/src/one.test.ts
+test: selected 3 files; 2 of them need the lab, for about 3 min if run one at a time
+`,
+    });
+  });
+
+  test('--changed takes unpushed commits, edits and new files, or all since a base', () => {
+    git('init', '--initial-branch=main');
+    fs.writeFileSync(join(checkout, '.gitignore'), '*\n!packages/\n!packages/**\n');
+    git('add', '.');
+    commit();
+    const output = expect.stringContaining('--changed=main');
+    expect(runTests(['--changed'])).toMatchObject({ status: 1, output });
+
+    git('switch', '--create', 'work', '--track', 'main');
+    const nothing = 'test: the change selects no test\n';
+    expect(runTests(['--changed', '--list'])).toMatchObject({ status: 0, output: nothing });
+    expect(runTests(['--changed', 'main']).status).toBe(1);
+
+    write({ 'one.test.ts': passing.repeat(8) });
+    commit();
+    write({ 'two.test.ts': passing.repeat(16), 'new.test.ts': passing.repeat(32) });
+    expect(runTests(['--changed'])).toMatchObject({ status: 0, total: '56 passed, 0 failed' });
+    expect(runTests(['--changed=HEAD'])).toMatchObject({ status: 0, total: '48 passed, 0 failed' });
+  });
 });
 
 test('a file that cannot run and a skipped test are named, and fail the run in CI', () => {
