@@ -50,7 +50,8 @@ jobs:
       - id: table
         name: Read the table of features
         run: |
-          names=$(scripts/test --features | jq --raw-input --null-input --compact-output '[inputs]')
+          lines=$(scripts/test --features)
+          names=$(jq --raw-input --null-input --compact-output '[inputs]' <<<"$lines")
           echo "names=$names" >>"$GITHUB_OUTPUT"
 
   feature:
@@ -120,4 +121,6 @@ jobs:
       - name: Simulate the 200 seeds of this day
         env:
           SCENARIO: ${{ matrix.scenario }}
-        run: npm run sim -- --scenario "$SCENARIO" --seeds 200 --first "$(($(date +%s) / 86400 * 200))"
+        run: |
+          day=$(($(date +%s) / 86400))
+          npm run sim -- --scenario "$SCENARIO" --seeds 200 --first "$((day * 200))"
