@@ -1,6 +1,8 @@
 import { brotliCompressSync } from 'node:zlib';
 import { build } from 'esbuild';
 
+const libraries = /^(?:age-encryption|@peculiar\/x509|reflect-metadata)$/;
+
 /**
  * An esbuild plugin. The libraries that create certificates and encrypt backups are large and seldom
  * needed. As compressed strings they are compiled only then, and take a third of the memory.
@@ -8,11 +10,11 @@ import { build } from 'esbuild';
  * @param inputs - the paths of the libraries' files are added to this array
  */
 export function lateLibraries(options, inputs = []) {
-  const load = async ({ path: name }) => {
+  const load = async ({ path: name, pluginData: resolveDir }) => {
     const { outputFiles, metafile } = await build({
       ...options,
       banner: {},
-      stdin: { contents: `export * from '${name}';`, resolveDir: import.meta.dirname },
+      stdin: { contents: `export * from '${name}';`, resolveDir },
       // esbuild can leave out the unused parts only of ES modules.
       mainFields: ['module', 'main'],
       write: false,
@@ -29,9 +31,10 @@ export function lateLibraries(options, inputs = []) {
     name: 'late-libraries',
     setup(bundle) {
       // In the library's own package, esbuild could take the replacement for an ES module.
-      bundle.onResolve({ filter: /^(?:age-encryption|@peculiar\/x509)$/ }, ({ path }) => ({
+      bundle.onResolve({ filter: libraries }, ({ path, resolveDir }) => ({
         path,
         namespace: 'packed',
+        pluginData: resolveDir,
       }));
       bundle.onLoad({ filter: /^/, namespace: 'packed' }, load);
     },

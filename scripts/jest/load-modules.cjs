@@ -7,6 +7,9 @@ const { compile, getCacheKey } = require('./transform.cjs');
 const packages = path.resolve(__dirname, '../../packages');
 const parameters = ['exports', 'require', 'module', '__filename', '__dirname'];
 
+/** These ES modules use `instanceof Date`, so they are compiled to run in the context of the tests. */
+const compiledLibraries = /\/node_modules\/(?:@peculiar|asn1js)\//;
+
 function directoryOf(packageName) {
   return ['dev', 'musterctl', '.']
     .map((group) => path.join(packages, group, packageName))
@@ -54,7 +57,7 @@ module.exports = function createLoader(context, cacheDirectory) {
   /** Returns null for what only Node can load: JSON, native code and ES modules. */
   function functionOf(file) {
     if (!/\.(ts|c?js)$/.test(file)) return null;
-    const isSource = file.endsWith('.ts');
+    const isSource = file.endsWith('.ts') || compiledLibraries.test(file);
     const filename = isSource ? compiledFileOf(file, cacheDirectory) : file;
     const options = { filename, parsingContext: context };
     try {

@@ -28,7 +28,7 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
 
   // musterctl loads these too, so they import neither the server nor `protocol/schemas/*`.
   protocol: { packages: core, libraries: '@sinclair/typebox' },
-  trust: { packages: `${core} protocol`, libraries: '@peculiar/x509' },
+  trust: { packages: `${core} protocol`, libraries: '@peculiar/x509 reflect-metadata' },
   client: { packages: `${core} protocol trust` },
   files: { packages: core },
   'cluster-backup': { packages: `${core} files`, libraries: 'age-encryption tar/header' },

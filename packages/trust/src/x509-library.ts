@@ -8,6 +8,8 @@ export const ecdsaP256 = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 
 /** The library is large and seldom needed, so it is loaded on demand. */
 export function loadX509(): typeof X509 {
+  // The library needs the functions that this adds to Reflect.
+  require('reflect-metadata');
   return require('@peculiar/x509');
 }
 

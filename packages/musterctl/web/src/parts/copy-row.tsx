@@ -30,7 +30,7 @@ export function CopyState({ of: { state, status, reason } }: { of: Copy }) {
 /** The status icon and the name at the start of a row, as a link. */
 export function RowLink(props: { status: DisplayStatus; name: string; href: string | undefined }) {
   return (
-    <a class="name" href={props.href}>
+    <a class="name" {...(props.href === undefined ? {} : { href: props.href })}>
       <StatusIcon of={props.status} />
       <Text of={props.name} limit={256} />
     </a>

@@ -24,7 +24,7 @@ export function InstanceTable({ project, copies }: { project: string; copies: re
       <div key={`${unit} ${machine}`} class="row" data-row>
         <RowLink status={status} name={shortUnitName(unit)} href={unitHref(unit, machine)} />
         <CopyState of={copy} />
-        <a href={machine === null ? undefined : machineHref(machine)}>
+        <a {...(machine === null ? {} : { href: machineHref(machine) })}>
           <Text of={machineName(cluster, machine)} limit={64} />
         </a>
         <span>

@@ -41,7 +41,7 @@ function AllRoutes() {
   const causes = usePage().cluster.answers.problems?.causes ?? [];
   const hasProblem = (route: Route) => causes.some((each) => concernsRoute(each, route));
   // Remember the last response, so that it stays visible when a request fails.
-  const last = useRef<RoutesBody>();
+  const last = useRef<RoutesBody | undefined>(undefined);
   const { value = last.current, problem } = usePolledJson<RoutesBody>('v1/routes', '', everyMs);
   last.current = value;
   if (value === undefined) return <ErrorMessage of={problem} />;
