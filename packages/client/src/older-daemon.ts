@@ -1,7 +1,7 @@
 import { knowsFeature, versionedOptionsIn } from '@muster/core';
 import type { VersionedFeature } from '@muster/core';
 import { mayHaveBundles } from '@muster/core/files';
-import type { UnitWriteRequest, VersionBody } from '@muster/protocol';
+import type { ProjectApplyRequest, UnitWriteRequest, VersionBody } from '@muster/protocol';
 import { ApiError } from './api-error.ts';
 import type { Call } from './calls.ts';
 
@@ -22,6 +22,21 @@ export async function sendWithStopKeyFallback<T>(
     const areValid = stops.every(({ desiredState }) => desiredState === 'loaded');
     if (!isInvalid || stops.length === 0 || !areValid) throw error;
     return send(units.map(({ stop: _stop, ...withoutStop }) => withoutStop));
+  }
+}
+
+/** Like `sendWithStopKeyFallback`, for `startHint`. An older musterd keeps the default states. */
+export async function sendWithStartHintFallback<T>(
+  request: ProjectApplyRequest,
+  send: (request: ProjectApplyRequest) => Promise<T>,
+): Promise<T> {
+  try {
+    return await send(request);
+  } catch (error) {
+    const { units = [] } = request;
+    const isInvalid = error instanceof ApiError && error.code === 'invalid-input';
+    if (!isInvalid || units.every(({ startHint }) => startHint === undefined)) throw error;
+    return send({ ...request, units: units.map(({ startHint: _hint, ...unit }) => unit) });
   }
 }
 

@@ -6,6 +6,7 @@ import type {
 } from '@muster/protocol';
 import { longPoll } from './calls.ts';
 import type { Call } from './calls.ts';
+import { sendWithStartHintFallback } from './older-daemon.ts';
 import type { unitFilePoster } from './older-daemon.ts';
 
 /** Stopping the units of a preview, or deleting its data, may take this long. */
@@ -16,13 +17,17 @@ export function projectClient(call: Call, postUnits: ReturnType<typeof unitFileP
   return {
     /** Returns what an apply would do. Nothing is written. */
     planProject: (project: string, request: ProjectApplyRequest) =>
-      call('POST /v1/projects/{project}/plan', { project, body: request }),
+      sendWithStartHintFallback(request, (body) =>
+        call('POST /v1/projects/{project}/plan', { project, body }),
+      ),
     redactedPlan: (project: string, request: ProjectApplyRequest) =>
-      call('POST /v1/projects/{project}/redacted-plan', { project, body: request }),
+      sendWithStartHintFallback(request, (body) =>
+        call('POST /v1/projects/{project}/redacted-plan', { project, body }),
+      ),
     /** Stores a new revision, unless there is nothing to do. Does not wait for its rollout. */
     applyProject: (project: string, request: ProjectApplyRequest) =>
-      postUnits(request, (body) =>
-        call('POST /v1/projects/{project}/revisions', { project, body }),
+      sendWithStartHintFallback(request, (sent) =>
+        postUnits(sent, (body) => call('POST /v1/projects/{project}/revisions', { project, body })),
       ),
     projects: () => call('GET /v1/projects'),
     /** @param afterRevision - the response is at least as new as this revision of etcd */

@@ -492,6 +492,23 @@ export {
   triggeredUnit,
 } from './options/companions.ts';
 export {
+  awaitedMountsOf,
+  awaitedMountsSection,
+  handlersOf,
+  unitsPulledIn,
+  unitsThatEnable,
+} from './options/dependencies.ts';
+export {
+  impliedDependencyLines,
+  missingStartedInstances,
+  projectDependencyWarnings,
+} from './projects/unit-dependencies.ts';
+export {
+  missingInstanceWarning,
+  quotedSettingsLine,
+  unusedJobWarning,
+} from './projects/start-advice.ts';
+export {
   hasPlacementOption,
   impliedMachineOf,
   togetherTargetName,

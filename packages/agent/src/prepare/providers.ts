@@ -7,6 +7,8 @@ import { EmptyStartGuard } from './empty-start-guard.ts';
 import type { EmptyStartOptions } from './empty-start-guard.ts';
 import { fileBundleProvider } from './files.ts';
 import { imageProvider } from './images.ts';
+import { mountProvider } from './mounts.ts';
+import type { MountWaitOptions } from './mounts.ts';
 import type { BundleMountOptions } from './placed-unit.ts';
 import type { Provider } from './provider.ts';
 import { proxyProvider } from './proxy.ts';
@@ -38,12 +40,13 @@ export interface ProviderOptions extends BundleMountOptions {
 
 /** Lists the providers in the order in which they work. A pull may need a credential, or files. */
 export function createProviders(
-  options: ProviderOptions & ProxyProviderOptions & TimerStampOptions,
+  options: ProviderOptions & ProxyProviderOptions & TimerStampOptions & MountWaitOptions,
 ): readonly Provider[] {
   const { credentials, containers, dataHost } = options;
   return [
     options.tunnel && tunnelProvider(options.tunnel),
     confinementCheckProvider(options.hostClash),
+    mountProvider(options),
     credentials && credentialProvider(credentials),
     options.emptyStarts && new EmptyStartGuard(options.emptyStarts),
     dataHost && diskImageProvider(dataHost),

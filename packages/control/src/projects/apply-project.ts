@@ -47,6 +47,7 @@ import { destroyUnits } from '../units/destroy-units.ts';
 import { appliedBundlesReplacedBy } from './applied-bundles.ts';
 import { draftRevision } from './draft.ts';
 import type { RevisionDraft } from './draft.ts';
+import { withImpliedWarnings } from './implied-warnings.ts';
 import { withLeftDataWarnings } from './left-data-warnings.ts';
 import { hasUnitsOf, wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
@@ -155,8 +156,10 @@ export async function planProject(
     others: withLeftDataWarnings(snapshot, preview.others),
     refusals: [...reasonsToRefuseApply(draft, forecast), ...secrets.refusals],
   };
-  if (isReader) return redactPlanForReader(plan, draft, forecast);
-  return review?.(draft.limits === null ? request : withStoredFiles(draft), plan) ?? plan;
+  // These warnings quote only the request, so a reader gets them too.
+  if (isReader) return withImpliedWarnings(redactPlanForReader(plan, draft, forecast), draft);
+  const whole = withImpliedWarnings(plan, draft);
+  return review?.(draft.limits === null ? request : withStoredFiles(draft), whole) ?? whole;
 }
 
 async function inspectSecrets(units: UnitRegistry, draft: RevisionDraft) {

@@ -38,17 +38,22 @@ export function withTriggersTied(
     const file = tryParseUnitFile(content.files.get(unit?.hash ?? ''));
     return file && { file, isWanted: unit?.desiredState !== 'inactive' };
   });
-  const apart = new Set(
-    [...peers]
-      .filter((pair) => machinesOf(snapshot, pair).size > 1)
-      .flatMap(([name]) => [name, templateOf(name)]),
+  const triggersWith = (test: (pair: [string, string]) => boolean) =>
+    new Set([...peers].filter(test).flatMap(([name]) => [name, templateOf(name)]));
+  const apart = triggersWith((pair) => machinesOf(snapshot, pair).size > 1);
+  // A service that comes later than its trigger could go to any machine.
+  const last = currentProjectRevision(snapshot, project);
+  const incomplete = triggersWith(
+    ([name, peer]) =>
+      last?.units.has(name) === true && content.units.has(peer) && !last.units.has(peer),
   );
 
   return requested.map((unit) => {
     const { name, file } = unit;
     const value = peers.get(name);
     if (value === undefined || file === undefined) return unit;
-    if (!apart.has(name) && isDeployedUntied(snapshot, project, name, content)) return unit;
+    const mayStay = !apart.has(name) && !incomplete.has(name);
+    if (mayStay && isDeployedUntied(snapshot, project, name, content)) return unit;
     const tie = { section: 'X-Fleet', name: 'MachineOf', value };
     return { ...unit, file: serializeUnitFile({ options: [...parseUnitFile(file).options, tie] }) };
   });

@@ -122,7 +122,10 @@ export function wasRevisionUndone(
 ): boolean {
   const stored = [...(snapshot.projectRevisions.get(project)?.values() ?? [])];
   stored.sort((a, b) => a.number - b.number);
-  const index = stored.findLastIndex((revision) => hasUnitsOf(snapshot, revision, wanted));
+  const forms = [wanted, wanted.withoutImplied ?? []].flat();
+  const index = stored.findLastIndex((revision) =>
+    forms.some((form) => hasUnitsOf(snapshot, revision, form)),
+  );
   return index >= 0 && stored.slice(index + 1).some(({ restores }) => restores !== undefined);
 }
 
@@ -132,19 +135,28 @@ export function hasUnitsOf(
   { units }: ProjectRevision,
   wanted: WantedProjectContent,
 ): boolean {
-  const own = (unit: WantedUnit, files: WantedProjectContent['files']): WantedUnit => {
-    const text = files.get(unit.hash);
-    const file = text?.includes('\nAssets=') === true ? tryParseUnitFile(text) : null;
-    return file === null ? unit : { ...unit, hash: hashUnitFile(withOwnBundles(file)) };
-  };
   return (
     units.size === wanted.units.size &&
     [...wanted.units].every(([name, unit]) => {
       const before = units.get(name);
-      if (before === undefined) return false;
-      return isSame(before, unit) || isSame(own(before, snapshot.files), own(unit, wanted.files));
+      return before !== undefined && isSameApartFromAssets(snapshot, before, wanted, unit);
     })
   );
+}
+
+/** Compares a stored unit with a wanted one, without the assets kept from other versions. */
+export function isSameApartFromAssets(
+  snapshot: ClusterSnapshot,
+  before: WantedUnit,
+  wanted: WantedProjectContent,
+  unit: WantedUnit,
+): boolean {
+  const own = (each: WantedUnit, files: WantedProjectContent['files']): WantedUnit => {
+    const text = files.get(each.hash);
+    const file = text?.includes('\nAssets=') === true ? tryParseUnitFile(text) : null;
+    return file === null ? each : { ...each, hash: hashUnitFile(withOwnBundles(file)) };
+  };
+  return isSame(before, unit) || isSame(own(before, snapshot.files), own(unit, wanted.files));
 }
 
 function isSame(a: WantedUnit, b: WantedUnit): boolean {

@@ -28,6 +28,7 @@ import { pinnedMachineName } from '../units/sticky-files.ts';
 import { stoppedForDataRefusal } from '../units/stopped-for-data.ts';
 import type { RevisionDraft } from './draft.ts';
 import { droppedLayerRefusals } from './dropped-layers.ts';
+import { manualJobRefusals } from './implied-warnings.ts';
 import { scatteredDataRefusals } from './keep-together.ts';
 import { isClaimedByProject, isSurplusReplica } from './next-revision.ts';
 import { olderImageRefusals } from './older-images.ts';
@@ -50,6 +51,7 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(strandedRenamedUnits(draft, preview), (each) => each),
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
+    ...manualJobRefusals(draft),
     ...firstFewSentences(olderImageRefusals(draft), (each) => each),
     ...firstFewSentences(droppedLayerRefusals(draft), (each) => each),
     ...(draft.request.force === true
@@ -73,6 +75,7 @@ export function refusalsWithoutValues(draft: RevisionDraft, { first }: RolloutFo
     ...limitRefusals(draft),
     ...foreignUnits(draft),
     ...newTypos(draft),
+    ...manualJobRefusals(draft),
     ...decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals,
     ignoredFile(draft),
     tooMany(draft, first),

@@ -1,4 +1,5 @@
 import {
+  currentProjectRevision,
   generateBackupUnits,
   InvalidInputError,
   lastOption,
@@ -21,6 +22,12 @@ import { isBackupJobOptional } from '../credentials/backup-secrets.ts';
 import type { NewUnitFile } from '../files/check-texts.ts';
 import { addSandboxOptions } from '../limits/confine-units.ts';
 import type { CachingUnitFileParser } from '../units/check-requests.ts';
+import {
+  deployedUnitsOf,
+  withDependencyLines,
+  withOnDemandUnitsLoaded,
+  withStartedInstances,
+} from './implied-units.ts';
 import { withTriggersTied } from './keep-together.ts';
 import { planGeneratedSecrets, withFixedPort } from './plan-secrets.ts';
 import type { PlannedSecret } from './plan-secrets.ts';
@@ -33,6 +40,8 @@ export interface WantedProjectContent extends Pick<ProjectRevision, 'subject' | 
   readonly commit?: string;
   /** The secrets of `GenerateSecret=`, including those that are set. */
   readonly secrets?: readonly PlannedSecret[];
+  /** The units without the additions of `implied-units.ts`, as 0.6.0 has stored them. */
+  readonly withoutImplied?: WantedProjectContent;
 }
 
 type RequestedUnit = NonNullable<ProjectApplyRequest['units']>[number];
@@ -58,20 +67,7 @@ export function wantedProjectContent(
   if (forgetRuns === true && destroy !== true)
     throw new InvalidInputError('forgetRuns needs destroy');
   if (units !== undefined) {
-    const own = readUnits(snapshot, units, reading);
-    const isConfined = reading.limits !== null;
-    const place = { project: project.name, clusterId: snapshot.clusterId, isConfined };
-    const jobs = unitsWithBackup(own)
-      .filter((name) => own.units.get(name)?.desiredState !== 'inactive')
-      .flatMap((name) => {
-        const isOptional = isBackupJobOptional(snapshot, project.name, name);
-        return generateBackupUnits(own, name, { ...place, isOptional });
-      });
-    const secrets = planGeneratedSecrets(snapshot, own, reading.limits);
-    const tied = withTriggersTied(snapshot, project, units, own);
-    const all = tied.map((unit) => withPortOfSecret(unit, secrets));
-    const isSame = jobs.length === 0 && all.every((unit, index) => unit === units[index]);
-    const read = { ...(isSame ? own : readUnits(snapshot, all, reading, jobs)), secrets };
+    const read = readDirectory(snapshot, project, units, reading);
     if (commit === undefined) return read;
     const subject = commit.subject.slice(0, maxSubjectLength).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
     return { ...read, commit: commit.id, subject };
@@ -92,6 +88,61 @@ export function wantedProjectContent(
   const jobs = again.filter(({ file }) => confinedBackupProjectOf(file) === project.name);
   const own = again.filter((unit) => !jobs.includes(unit));
   return { ...earlier, ...readUnits(snapshot, own, reading, jobs) };
+}
+
+/** Reads the units of a directory, with all that musterd adds to them. */
+function readDirectory(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  units: readonly RequestedUnit[],
+  reading: Reading,
+): WantedProjectContent {
+  const plain = withGeneratedUnits(snapshot, project, units, reading);
+  const deployed = deployedUnitsOf(snapshot, project, plain.content);
+  const last = currentProjectRevision(snapshot, project);
+  const implied = withStartedInstances(
+    withOnDemandUnitsLoaded(units, deployed),
+    plain.content,
+    deployed,
+    (name) => last?.units.has(name) === true,
+  );
+  const { requested, jobs, content } = hasSameItems(implied, units)
+    ? plain
+    : withGeneratedUnits(snapshot, project, implied, reading);
+
+  const tied = withDependencyLines(requested, content, deployed);
+  const whole = hasSameItems(tied, requested)
+    ? content
+    : { ...content, ...readUnits(snapshot, tied, reading, jobs) };
+  return whole === plain.content ? whole : { ...whole, withoutImplied: plain.content };
+}
+
+/** Adds the jobs of `Backup=`, the ports of generated secrets, and `MachineOf=` for triggers. */
+function withGeneratedUnits(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  units: readonly RequestedUnit[],
+  reading: Reading,
+) {
+  const own = readUnits(snapshot, units, reading);
+  const isConfined = reading.limits !== null;
+  const place = { project: project.name, clusterId: snapshot.clusterId, isConfined };
+  const jobs = unitsWithBackup(own)
+    .filter((name) => own.units.get(name)?.desiredState !== 'inactive')
+    .flatMap((name) => {
+      const isOptional = isBackupJobOptional(snapshot, project.name, name);
+      return generateBackupUnits(own, name, { ...place, isOptional });
+    });
+  const secrets = planGeneratedSecrets(snapshot, own, reading.limits);
+  const tied = withTriggersTied(snapshot, project, units, own);
+  const requested = tied.map((unit) => withPortOfSecret(unit, secrets));
+  const isSame = jobs.length === 0 && hasSameItems(requested, units);
+  const content = { ...(isSame ? own : readUnits(snapshot, requested, reading, jobs)), secrets };
+  return { requested, jobs, content };
+}
+
+function hasSameItems(a: readonly RequestedUnit[], b: readonly RequestedUnit[]): boolean {
+  return a.length === b.length && a.every((unit, index) => unit === b[index]);
 }
 
 function withPortOfSecret(unit: RequestedUnit, secrets: readonly PlannedSecret[]): RequestedUnit {

@@ -67,20 +67,25 @@ export function dataOutside(
   return [...new Set(paths)].filter((path) => !directories.some((d) => directoryContains(d, path)));
 }
 
-/** Returns a unit and all that `MachineOf=` ties to it in either direction, sorted by name. */
-export function unitsTiedTo(all: UnitsWithFiles, name: string): string[] {
+/** Returns the pairs of units that `MachineOf=` keeps on one machine. */
+export function machineOfTies(all: UnitsWithFiles): (readonly [follower: string, peer: string])[] {
   const names = [...all.units.keys()].filter(
     (each) => !parseUnitName(each).isTemplate && withoutSurgePrefix(each) === each,
   );
-  const ties = names.flatMap((follower) =>
+  return names.flatMap((follower) =>
     currentFactsOf(all, follower)
       .machineOf.map(parseMachineOf)
       .flatMap((peer) =>
         peer.type === 'name' ? peer.name : names.filter((each) => peer.glob.matches(each)),
       )
       .filter((peer) => all.units.has(peer) && !currentFactsOf(all, peer).isGlobal)
-      .map((peer) => [follower, peer]),
+      .map((peer) => [follower, peer] as const),
   );
+}
+
+/** Returns a unit and all that `MachineOf=` ties to it in either direction, sorted by name. */
+export function unitsTiedTo(all: UnitsWithFiles, name: string): string[] {
+  const ties = machineOfTies(all);
   const group = new Set([name]);
   // The loop also visits the members that it adds.
   for (const member of group)

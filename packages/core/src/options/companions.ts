@@ -135,8 +135,19 @@ export function isTriggerUnit(name: string): boolean {
   return triggers.has(name.slice(name.lastIndexOf('.') + 1));
 }
 
-/** Returns the unit that a timer, path or socket starts. */
+/** Returns the unit that a timer, path or socket starts, unless it usually belongs to the host. */
 export function triggeredCompanion(file: UnitFile, name: string): Companion | null {
+  const started = startedUnit(file, name);
+  return started?.unit != null && isOfHost(started.unit) ? null : started;
+}
+
+/** Returns the unit that a timer, path, socket or automount starts, whatever its type. */
+export function nameOfTriggeredUnit(file: UnitFile, name: string): string | null {
+  if (name.endsWith('.automount')) return name.replace(/automount$/, 'mount');
+  return startedUnit(file, name)?.unit ?? null;
+}
+
+function startedUnit(file: UnitFile, name: string): Companion | null {
   const { prefix, stem, type, isTemplate } = parseUnitName(name);
   const [section, option] = triggers.get(type) ?? [];
   if (section === undefined || option === undefined) return null;
@@ -149,7 +160,6 @@ export function triggeredCompanion(file: UnitFile, name: string): Companion | nu
   // For a template the warning suggests a line like `MachineOf=job@%i.service`.
   const same = `${isTemplate ? `${prefix}@%i` : stem}.service`;
   const unit = named === null ? same : expandSpecifiers(named, name);
-  if (isOfHost(unit)) return null;
   const template = templateOf(unit);
   const by = named === null ? `the ${type} in [${section}]` : `${option}=${unit}`;
   return { unit, template, kind: 'trigger', option: by };

@@ -49,4 +49,4 @@ export {
   fixedPortsOf,
   hostPathsOf,
 } from './environments/unit-resources.ts';
-export { impliedMachineOfAdder } from './directory/keep-together.ts';
+export { directoryWarnings, withImpliedUnits } from './directory/implied-units.ts';

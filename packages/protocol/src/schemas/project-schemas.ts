@@ -38,6 +38,12 @@ const wantedUnit = strictObject({
   ),
   desiredState: enumOf(desiredStates),
   isCounted: optionalBoolean('For a template: `units` has all the instances that it should have.'),
+  startHint: Type.Optional(
+    enumOf(['on-demand', 'unused-job', 'manual-job'], {
+      description:
+        'Says that `desiredState` is only a default. `on-demand`: other units start it, so a new unit becomes `loaded`. `unused-job`: nothing enables or needs this oneshot, so the plan warns. `manual-job`: a new one is also refused without `force`.',
+    }),
+  ),
 });
 
 export const projectApplyRequest = strictObject(
@@ -74,7 +80,7 @@ export const projectApplyRequest = strictObject(
     adopt: optionalBoolean('Takes over units that belong to no project, or to another one.'),
     reset: optionalBoolean('Also undoes what was changed by hand.'),
     force: optionalBoolean(
-      'Accepts options of `[X-Fleet]` that look misspelt, a volume or container name of another project, keys that podman is too old for, and the loss of a layer in `[X-Layer]`.',
+      'Accepts options of `[X-Fleet]` that look misspelt, a volume or container name of another project, keys that podman is too old for, the loss of a layer in `[X-Layer]`, and a `manual-job`.',
     ),
     atomic: optionalBoolean(
       'With `units`: the leader undoes the revision if a unit fails, unless that could harm data.',
@@ -192,6 +198,12 @@ export const projectPlanResponse = namedObject('ProjectPlan', {
     takes: Type.Array(machine),
     reason,
   }),
+  warnings: Type.Optional(
+    objectList('Warnings about units that do not change.', {
+      unit: Type.String(),
+      message: Type.String(),
+    }),
+  ),
   refusals: stringList('Why an apply would be refused, one sentence each.'),
 });
 

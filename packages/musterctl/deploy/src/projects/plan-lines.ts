@@ -67,8 +67,12 @@ export function planLines(plan: PlanWithLocations, style: PlanStyle): string[] {
 }
 
 /** Returns each distinct warning with its units, and a note on units without a health check. */
-export function planWarningLines({ changes }: Pick<PlanWithLocations, 'changes'>): string[] {
-  const all = changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text })));
+export function planWarningLines(plan: Pick<PlanWithLocations, 'changes' | 'warnings'>): string[] {
+  const { changes } = plan;
+  const all = [
+    ...changes.flatMap(({ unit, warnings }) => warnings.map((text) => ({ unit, text }))),
+    ...(plan.warnings ?? []).map(({ unit, message }) => ({ unit, text: message })),
+  ];
   const warnings = groupInOrder(all, ({ text }) => text).map((group) =>
     escapeControls(`warning: ${shortNameList(group.map(({ unit }) => unit))}: ${group[0].text}`),
   );

@@ -1,7 +1,7 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { escapeControls, parseUnitName, templateOf } from '@muster/core';
-import type { ProjectApplyRequest, ProjectPlanBody } from '@muster/protocol';
+import { escapeControls } from '@muster/core';
+import type { ProjectApplyRequest } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { importBundleUploader } from '@muster/artifacts/files/files-resolver';
 import type { LocalBundles } from '@muster/artifacts/files/local-bundle';
@@ -9,6 +9,7 @@ import type { FilesToUploadByBundle } from '@muster/artifacts/files/upload-bundl
 import { labelAndEscape, machineLabeler } from '@muster/cli-base/output/machine-label';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { foreseeUndoRefusal } from './atomic-apply.ts';
+import { withIdleTemplateWarnings } from './idle-templates.ts';
 import { addFileLocations, formatLocation } from './located-plan.ts';
 import type { SourceLineMapper, PlanWithLocations } from './located-plan.ts';
 import { redactPlanContents, withFileChanges } from './plan-files.ts';
@@ -81,21 +82,6 @@ export async function fetchPlan(
   } finally {
     terminal.progress(null);
   }
-}
-
-/** Warns of new templates of which nothing will run, unless muster.yaml asks for 0 instances. */
-function withIdleTemplateWarnings(plan: ProjectPlanBody, { units }: ProjectApplyRequest) {
-  // An undo sends no units, and has no muster.yaml to correct.
-  if (units === undefined) return plan;
-  const used = new Set(units.map(({ name, isCounted }) => (isCounted ? name : templateOf(name))));
-  const changes = plan.changes.map((change) => {
-    const { unit, action, to, warnings } = change;
-    const isStored = action === 'create' && to === 'inactive' && parseUnitName(unit).isTemplate;
-    const key = unit.replace(/\.service$/, '');
-    const warning = `no instance of this template runs: add "${key}: 1" under "units:" in muster.yaml, or "${key}: 0" if that is intended`;
-    return isStored && !used.has(unit) ? { ...change, warnings: [...warnings, warning] } : change;
-  });
-  return { ...plan, changes };
 }
 
 /** Prints the plan as text. With -o json or yaml it goes to standard error. */

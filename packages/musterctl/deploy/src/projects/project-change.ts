@@ -208,11 +208,12 @@ async function bindProject(
 export function requestedUnits(
   units: readonly DirectoryUnit[],
 ): NonNullable<ProjectApplyRequest['units']> {
-  return units.map(({ name, text, desiredState, isCounted }) => ({
+  return units.map(({ name, text, desiredState, isCounted, startHint }) => ({
     name,
     desiredState,
     ...(text === null ? {} : { file: text }),
     ...(isCounted ? { isCounted } : {}),
+    ...(startHint && { startHint }),
   }));
 }
 

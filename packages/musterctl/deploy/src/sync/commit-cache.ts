@@ -37,7 +37,8 @@ export class CommitCache {
     if (file === null) return null;
     return tryOrNull(() => {
       const content = JSON.parse(readFileSync(file, 'utf8')) as UnitsFromCommit;
-      return content.hash === hashUnits(content.inputs ?? content.units) ? content : null;
+      const units = content.inputs ?? content.units;
+      return [hashUnits(units), hashWithoutHints(units)].includes(content.hash) ? content : null;
     });
   }
 
@@ -58,12 +59,19 @@ export function syncCacheFile(name: string): string | null {
 
 /** Pins are left out, or a commit that a user has undone would look new, and be applied again. */
 export function hashUnits(units: UnitsFromCommit['units']): string {
-  const unpinned = units.map((unit) => {
+  const unpinned = units.map(({ startHint, ...rest }) => {
+    // Only this hint changes what is stored.
+    const unit = startHint === 'on-demand' ? { ...rest, startHint } : rest;
     if (!unit.file?.includes('\nPinnedImage=')) return unit;
     const options = withImagePins(parseUnitFile(unit.file).options, []);
     return { ...unit, file: serializeUnitFile({ options }) };
   });
   return hashJson(unpinned);
+}
+
+/** Returns the hash that 0.6.0 and earlier versions have recorded for these units. */
+export function hashWithoutHints(units: UnitsFromCommit['units']): string {
+  return hashUnits(units.map(({ startHint: _hint, ...unit }) => unit));
 }
 
 function hashJson(value: unknown): string {

@@ -32,7 +32,7 @@ import type { DesiredProject, FetchedPlan } from '../projects/plan-project.ts';
 import { buildDesiredProject, readDeployment, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
 import { buildCommit, throwIfBuildJustFailed } from './build-commit.ts';
-import { CommitCache, hashUnits } from './commit-cache.ts';
+import { CommitCache, hashUnits, hashWithoutHints } from './commit-cache.ts';
 import type { UnitsFromCommit } from './commit-cache.ts';
 import { commitSourceLocator } from './commit-listing.ts';
 import type { GitCommitFiles } from './commit-tree.ts';
@@ -143,7 +143,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     // new commit, and be applied again even if a user has undone it since.
     const isUnchanged = isKnown(sync, {
       project: directory.project ?? '',
-      hash: hashUnits(requestedUnits(directory.units)),
+      hash: hashWithoutHints(requestedUnits(directory.units)),
     });
     const variables = {
       compose: directory.composeVariables ?? [],
@@ -203,7 +203,11 @@ async function syncChange(
 ): Promise<void> {
   const { units = [] } = read.request;
   const inputs = await read.unitsWithBuildKeys?.();
-  const hash = hashUnits(inputs ?? units);
+  // A commit that an older musterctl has synced must not look new, because it may have been undone.
+  const older = hashWithoutHints(inputs ?? units);
+  const hash = isKnown(sync, { project: read.project, hash: older })
+    ? older
+    : hashUnits(inputs ?? units);
   const content = { ...source, project: read.project, units, hash, ...(inputs && { inputs }) };
   lastRead.save(content);
   assertOnlySync(sync, content.project);

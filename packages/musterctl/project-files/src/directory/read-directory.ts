@@ -29,11 +29,14 @@ import type { DirectoryReadContext } from './list-layer.ts';
 import { mergeDropInOptions } from './merge-options.ts';
 import type { OptionWithLocation } from './merge-options.ts';
 import { parseProjectSettings } from './parse-settings.ts';
+import type { ProjectSettings } from './parse-settings.ts';
 import { DirectoryError, DirectorySizeError, compareLocations } from './problems.ts';
 import type { DirectoryProblem, ProblemCallback } from './problems.ts';
 import { isVolumeOrNetwork, quadletPlaceholderOptions } from './quadlet-files.ts';
 import { readTextOrReport } from './read-text.ts';
 import { subdirectoryHint } from './subdirectory-hint.ts';
+import { startHintsOf } from './who-starts.ts';
+import type { StartHint } from './who-starts.ts';
 
 /** The desired state, as read from one or more directories of unit files. */
 export interface ParsedUnitDirectory {
@@ -55,6 +58,8 @@ export interface DirectoryUnit {
   /** The merged, normalised text. Null for an instance whose text equals its template's. */
   readonly text: string | null;
   readonly desiredState: DesiredState;
+  /** Set if `desiredState` is a default that musterd should check. */
+  readonly startHint?: StartHint;
   /** Whether this is a template for which muster.yaml lists or counts instances, even zero. */
   readonly isCounted: boolean;
   /** The path of the unit file, or of the template if the instance has no file of its own. */
@@ -107,7 +112,7 @@ function inspect(
     .flatMap((layer) => layer.settings ?? [])
     .map((path) => parseProjectSettings(path, readTextOrReport(tree, path, report) ?? '', report));
   const merged = readUnits(resolveLayeredUnits(layers, settings, report), reading);
-  const units = describeUnits(embedNamedFiles(merged), report);
+  const units = withStartHints(describeUnits(embedNamedFiles(merged), report), settings);
   if (units.length === 0 && problems.length === 0) {
     const message = `there is no unit file, or all are taken away by links to /dev/null${subdirectoryHint(paths, tree)}`;
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
@@ -269,6 +274,19 @@ function describeUnits(units: readonly MergedUnit[], report: ProblemCallback): D
       path,
       options,
     };
+  });
+}
+
+function withStartHints(
+  units: readonly DirectoryUnit[],
+  settings: readonly ProjectSettings[],
+): DirectoryUnit[] {
+  const entries = [...new Map(settings.flatMap((each) => [...each.units]))];
+  const stated = new Set(entries.flatMap(([name, { instances = [] }]) => [name, ...instances]));
+  const hints = startHintsOf(units, (name) => stated.has(name));
+  return units.map((unit) => {
+    const startHint = hints.get(unit.name);
+    return startHint === undefined ? unit : { ...unit, startHint };
   });
 }
 

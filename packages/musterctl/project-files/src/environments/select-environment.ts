@@ -121,7 +121,9 @@ function renameUnit(unit: DirectoryUnit, environment: Environment): DirectoryUni
     sections.map((section) => ({ section, name: 'Environment', value, path: unit.path, line: 1 })),
   ]);
   const text = unit.text === null ? null : serializeUnitFile({ options });
-  return { ...unit, name: prefix + unit.name, options, text };
+  // Production has such a job already, or refuses it. An environment must not fail where that runs.
+  const hint = unit.startHint === 'manual-job' && { startHint: 'unused-job' as const };
+  return { ...unit, name: prefix + unit.name, options, text, ...hint };
 }
 
 function renamerFor(unit: string, environment: Environment): Renamer {

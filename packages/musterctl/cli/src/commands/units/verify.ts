@@ -5,7 +5,8 @@ import {
   findComposeLayers,
   formatProblem,
   hasUnitType,
-  impliedMachineOfAdder,
+  directoryWarnings,
+  withImpliedUnits,
   locationOfMergedLine,
   selectDeployment,
   unitNameOf,
@@ -161,8 +162,8 @@ function selectSources(found: ReturnType<typeof findUnitSources>, options: Envir
   const merged = files.flatMap((source) => source.merged ?? []);
   const directory = { ...found, units: merged };
   const { project, units, environment } = selectDeployment(directory, options, found.directories);
-  const tie = impliedMachineOfAdder(project === null ? [] : units);
-  const selected = units.map((unit) => ({ name: unit.name, file: unit.path, merged: tie(unit) }));
+  const stored = project === null ? units : withImpliedUnits(units);
+  const selected = stored.map((unit) => ({ name: unit.name, file: unit.path, merged: unit }));
   if (environment === null) {
     const byName = new Map([...files, ...selected].map((source) => [source.name, source]));
     return { project, sources: [...byName.values()], findProblems: async () => [] };
@@ -292,6 +293,7 @@ async function verifySources(
   // The name of a unit stands in for the hash of its text.
   const units = new Map(launched.map(({ name }) => [name, { hash: name }]));
   const split = splitDataWarnings({ units, files: texts });
+  const ofDirectory = directoryWarnings(sources.flatMap(({ merged }) => merged ?? []));
   // For cross-unit checks, the other verified files are treated as if they were submitted.
   const findUnit = (name: string): CompanionUnit | null => {
     const file = tryParseUnitFile(texts.get(name));
@@ -305,7 +307,7 @@ async function verifySources(
             systemdFindings: systemdFindings?.get(name),
             findUnit,
             podmanRefusal: refusals.get(name),
-            placementWarnings: [parted.get(name) ?? [], split.get(name) ?? []].flat(),
+            placementWarnings: [parted, split, ofDirectory].flatMap((each) => each.get(name) ?? []),
           }).concat(check(name, content))
         : [content];
     if (merged === undefined) return findings.map((finding) => ({ file, unit: name, ...finding }));

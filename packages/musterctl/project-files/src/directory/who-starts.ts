@@ -1,0 +1,121 @@
+import {
+  getOrCreate,
+  handlersOf,
+  lastOption,
+  parseRequirements,
+  parseUnitName,
+  readUnitListOption,
+  templateOf,
+  unitsPulledIn,
+  unitsThatEnable,
+} from '@muster/core';
+import type { DesiredState, UnitFile } from '@muster/core';
+
+type NamedFile = UnitFile & { readonly name: string };
+
+/** How systemd would start the units of a directory on one machine, once all are enabled. */
+export interface StartRelations {
+  /** The units that a target of the host starts, as at boot. */
+  readonly enabled: ReadonlySet<string>;
+  /** For each unit, the units of the directory that start it together with themselves. */
+  readonly pulledInBy: ReadonlyMap<string, readonly string[]>;
+  /** The units in `OnFailure=` and `OnSuccess=`, with the templates of those that are instances. */
+  readonly handlers: ReadonlySet<string>;
+}
+
+export function startRelationsOf(files: readonly NamedFile[]): StartRelations {
+  const units = files.filter(({ name }) => !parseUnitName(name).isTemplate);
+  const byAlias = new Map<string, string>();
+  for (const unit of units) {
+    const aliases = readUnitListOption(unit, unit.name, 'Install', ['Alias']);
+    for (const alias of [unit.name, ...aliases]) byAlias.set(alias, unit.name);
+  }
+
+  const enabled = new Set<string>();
+  const pulledInBy = new Map<string, string[]>();
+  const handlers = new Set<string>();
+  const pull = (unit: string, by: string): void =>
+    void getOrCreate(pulledInBy, byAlias.get(unit) ?? unit, () => []).push(by);
+  for (const unit of units) {
+    const { name } = unit;
+    for (const other of unitsPulledIn(unit, name)) pull(other, name);
+    for (const other of unitsThatEnable(unit, name)) {
+      const own = byAlias.get(other);
+      if (own === undefined) enabled.add(name);
+      else pull(name, own);
+    }
+    for (const handler of handlersOf(unit, name))
+      handlers.add(byAlias.get(handler) ?? handler).add(templateOf(handler) ?? handler);
+  }
+  return { enabled, pulledInBy, handlers };
+}
+
+/**
+ * Why the default state of a unit may not be what its author wants:
+ * - `on-demand`: only `OnFailure=`, `OnSuccess=` or a unit that is merely loaded starts it.
+ * - `unused-job`: it is a oneshot that nothing enables or needs.
+ * - `manual-job`: the same, in a directory that was evidently written for `systemctl enable`.
+ *
+ * musterd draws the conclusion, because only it knows whether the unit is new. A unit that is
+ * deployed keeps its state.
+ */
+export type StartHint = 'on-demand' | 'unused-job' | 'manual-job';
+
+interface UnitWithState extends NamedFile {
+  readonly desiredState: DesiredState;
+}
+
+/** @param isStated - whether muster.yaml names the unit, or asks for this instance */
+export function startHintsOf(
+  units: readonly UnitWithState[],
+  isStated: (name: string) => boolean,
+): Map<string, StartHint> {
+  const { enabled, pulledInBy, handlers } = startRelationsOf(units);
+  const hints = new Map<string, StartHint>();
+  const open = units.filter(
+    (unit) =>
+      !isStated(unit.name) &&
+      !enabled.has(unit.name) &&
+      lastOption(unit, 'X-Fleet', 'Once') === null,
+  );
+  for (const unit of open.filter(({ name }) => parseUnitName(name).isTemplate)) {
+    const isLoadable = parseRequirements(unit, unit.name).requirements.isGlobal;
+    if (isLoadable && unit.desiredState === 'inactive' && handlers.has(unit.name))
+      hints.set(unit.name, 'on-demand');
+  }
+
+  const launched = open.filter(({ desiredState }) => desiredState === 'launched');
+  const idle = new Set(
+    units.filter(({ desiredState }) => desiredState === 'loaded').map(({ name }) => name),
+  );
+  const isOnDemand = (unit: NamedFile): boolean => {
+    const starters = pulledInBy.get(unit.name) ?? [];
+    // A job may require a database, which has to run without that job too.
+    const mayWait = (by: string): boolean =>
+      idle.has(by) && (by.endsWith('.target') || isOneshot(unit));
+    return (starters.length > 0 || handlers.has(unit.name)) && starters.every(mayWait);
+  };
+  for (let size = -1; size !== idle.size;) {
+    size = idle.size;
+    for (const { name } of launched.filter((unit) => !idle.has(unit.name) && isOnDemand(unit))) {
+      idle.add(name);
+      hints.set(name, 'on-demand');
+    }
+  }
+
+  const usesInstall = units.some((unit) => hasSection(unit, 'Install'));
+  for (const unit of launched.filter(isOneshot)) {
+    if (pulledInBy.has(unit.name) || handlers.has(unit.name)) continue;
+    const isEvident = usesInstall && !hasSection(unit, 'X-Fleet');
+    hints.set(unit.name, isEvident ? 'manual-job' : 'unused-job');
+  }
+  return hints;
+}
+
+function isOneshot(unit: NamedFile): boolean {
+  return unit.name.endsWith('.service') && lastOption(unit, 'Service', 'Type') === 'oneshot';
+}
+
+function hasSection({ options }: UnitFile, name: string): boolean {
+  return options.some(({ section }) => section === name);
+}
