@@ -84,6 +84,24 @@ MinReadySec=0
     for (const project of ['shop', 'team']) await musterctl(machine, `apply --yes /srv/${project}`);
   }
 
+  /** Writes a folder to which a new project would get additions: see `implied-units.ts`. */
+  function writePlainUnits(machine: number): Promise<void> {
+    const pin = `[X-Fleet]\nMachineID=${cluster.at(newWorker).id}\n`;
+    const job = '[Service]\nType=oneshot\nExecStart=/bin/true\n';
+    return putFiles(lab, machine, {
+      '/srv/home/muster.yaml': 'project: home\n',
+      '/srv/home/mnt-nas.mount': `[Mount]\nWhat=tmpfs\nType=tmpfs\nWhere=/mnt/nas\n${pin}`,
+      '/srv/home/index.service': `[Unit]
+RequiresMountsFor=/mnt/nas
+OnFailure=page.service
+${job}[Install]
+WantedBy=multi-user.target
+${pin}`,
+      '/srv/home/page.service': job + pin,
+      '/srv/home/restore.service': job,
+    });
+  }
+
   function setPassword(machine: number): Promise<string> {
     return lab.sh(machine, `printf p${current.password} | musterctl credential set password`);
   }
@@ -151,6 +169,8 @@ MinReadySec=0
     await musterctl(oldServer, 'limits set team --memory 1G --cpus 1 --units 2 --machines rack=r1');
     await setPassword(oldServer);
     await deploy(oldServer);
+    await writePlainUnits(oldServer);
+    await musterctl(oldServer, 'apply --yes /srv/home');
     await expectCurrentVersion();
   });
 
@@ -160,6 +180,24 @@ MinReadySec=0
     expect(await runningBuild(lab, newServer)).toBe(await sumOn(newServer));
     expect(await sumOn(newWorker)).toBe(await sumOn(newServer));
     expect(await sumOn(newServer)).not.toBe(await sumOn(oldServer));
+  });
+
+  test('a folder of plain units gets an empty plan, also from an old server', async () => {
+    await writePlainUnits(newServer);
+    const plan = await lab.try(newServer, 'musterctl plan --exit-code /srv/home');
+    expect(plan).toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining('restore.service: nothing enables or needs this job'),
+    });
+    const file = '[Service]\nExecStart=/bin/true\n';
+    const unit = {
+      name: 'a.service',
+      file,
+      desiredState: 'launched',
+      startHint: 'on-demand',
+    } as const;
+    const { changes } = await (await cluster.api(oldServer)).planProject('a', { units: [unit] });
+    expect(changes).toMatchObject([{ unit: 'a.service', to: 'launched' }]);
   });
 
   if (!knowsAccessRules) {

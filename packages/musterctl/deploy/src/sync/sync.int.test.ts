@@ -114,6 +114,35 @@ test('an undone commit stays undone, also if it was first applied by hand [night
   expect(revision()).toBe(4);
 });
 
+describe('a commit with a handler of OnFailure=', () => {
+  const files = {
+    'units/a.service': `[Unit]\nOnFailure=page.service\n${service(1)}`,
+    'units/page.service': service(2),
+  };
+
+  test('is applied again when muster.yaml launches the handler', async () => {
+    commit(files);
+    await sync('repo');
+    commit({ 'units/muster.yaml': 'project: shop\nunits: { page: launched }' });
+    expect((await sync('repo')).out).toContain('Revision 2 of shop is being rolled out');
+  });
+
+  test('stays undone if 0.6.0 has synced it', async () => {
+    await sync('repo');
+    // With this line, musterctl sends what 0.6.0 sent without it.
+    commit({ ...files, 'units/muster.yaml': 'project: shop\nunits: { page: launched }' });
+    await sync('repo');
+    await cli.musterctl('rollout', 'undo', '--no-block', 'shop', '1');
+    commit({ 'units/muster.yaml': 'project: shop\n' });
+    for (const cache of ['cold', 'warm'])
+      expect([cache, (await sync('--reset', 'repo')).out]).toEqual([
+        cache,
+        expect.stringContaining('the undo stays'),
+      ]);
+    expect(revision()).toBe(3);
+  });
+});
+
 // This cluster has no leader, so no unit is created. drift.sim.test.ts has changes of units.
 test('an apply by hand is named, and --reset undoes it once [nightly]', async () => {
   await sync('repo');

@@ -27,6 +27,25 @@ test.each([
   expect((await cli().musterctl('cat', 'web@2')).out).toBe(`${simple}Nice=1\n`);
 });
 
+test('lint judges a project as apply would store it', async () => {
+  const job = '[Service]\nType=oneshot\nExecStart=/bin/true\n';
+  writeFiles(cli().dir, {
+    'c/muster.yaml': 'project: home\nunits: { backup@.timer: [photos] }',
+    'c/backup@.timer': '[Timer]\nOnCalendar=daily\n',
+    'c/backup@.service': `[Unit]\nRequiresMountsFor=/mnt/nas\n${job}`,
+    'c/mnt-nas.mount': '[Mount]\nWhat=nas:/\nWhere=/mnt/nas\n',
+  });
+  expect(await lint('c')).toMatchObject({ status: 0, out: '3 unit files can be submitted\n' });
+
+  writeFiles(cli().dir, {
+    'c/restore.service': job,
+    'c/web.service': `[Unit]\nRequiresMountsFor=/mnt/nas\n${simple}`,
+  });
+  const { out } = await lint('c');
+  expect(out).toMatch(/^c.restore.service: warning: nothing enables or needs this job/m);
+  expect(out).toMatch(/^c.web.service:2: warning: RequiresMountsFor=.* several machines/m);
+});
+
 test('start launches the service of a timer if it is named, and never stops it', async () => {
   expect(await cli().musterctl('start', 'a', 'a/job')).toMatchObject({ status: 0 });
   expect(await cli().musterctl('start', 'a')).toMatchObject({ status: 0 });
