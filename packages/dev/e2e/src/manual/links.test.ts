@@ -8,7 +8,7 @@ const designNotes = manual.filter((page) => page.startsWith('docs/internals/'));
 const userPages = manual.filter((page) => !designNotes.includes(page));
 /** The READMEs of the packages. */
 const readmes = filesIn('packages', /\.md$/).filter((page) =>
-  /^packages\/(?:dev\/)?(?:[^/]+\/)?[^/]+$/.test(page),
+  /^packages\/(?:dev\/|musterctl\/)?(?:[^/]+\/)?[^/]+$/.test(page),
 );
 const pages = [
   ...readdirSync(repository).filter((name) => name.endsWith('.md')),
@@ -23,7 +23,9 @@ test.each(pages)('every relative link in %s leads somewhere', (page) => {
 });
 
 test.each([
-  ['docs/README.md', [...userPages, 'docs/internals/README.md']],
+  ['docs/README.md', userPages],
+  // Packages have no design notes, so the manual's index cannot link to them.
+  ['CONTRIBUTING.md', ['docs/internals/README.md']],
   ['docs/internals/README.md', designNotes],
 ])('the index %s links to each of its pages', (index, listed) => {
   const linked = linksIn(index).map(({ file }) => file);
