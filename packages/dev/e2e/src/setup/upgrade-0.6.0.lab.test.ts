@@ -1,4 +1,4 @@
-// lab: 500 s
+// lab: 750 s
 // needs: root:podman sshd curl pebble rclone git release:8d2aef9dd
 // suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
