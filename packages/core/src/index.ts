@@ -488,13 +488,16 @@ export {
   companionUnitNames,
   companionWarnings,
   isTriggerUnit,
+  nameOfTriggeredUnit,
   onceJobMisuses,
   triggeredUnit,
 } from './options/companions.ts';
 export {
   awaitedMountsOf,
   awaitedMountsSection,
+  enclosingSlices,
   handlersOf,
+  requiredMounts,
   unitsPulledIn,
   unitsThatEnable,
 } from './options/dependencies.ts';

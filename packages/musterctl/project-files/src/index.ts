@@ -29,7 +29,15 @@ export {
 } from './directory/read-commit.ts';
 export { inspectUnitDirectories, readUnitDirectories } from './directory/read-directory.ts';
 export type { DirectoryUnit } from './directory/read-directory.ts';
-export { subdirectoryHint } from './directory/subdirectory-hint.ts';
+export { readEnabledUnits } from './directory/read-enabled-units.ts';
+export type { EnabledUnits } from './directory/read-enabled-units.ts';
+export { unitsStartedAtBoot } from './directory/started-at-boot.ts';
+export {
+  ignoredSubdirectoryWarnings,
+  subdirectoriesWithUnits,
+  subdirectoryHint,
+} from './directory/subdirectory-hint.ts';
+export { hasSection } from './directory/who-starts.ts';
 export { quoteWord } from './compose/unit-builder.ts';
 export { describeFsError } from './disk/file-problem.ts';
 export { readFileWithLimit } from './disk/read-file.ts';

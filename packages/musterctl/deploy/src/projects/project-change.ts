@@ -3,6 +3,7 @@ import {
   DirectoryError,
   diskFileReader,
   findComposeLayers,
+  ignoredSubdirectoryWarnings,
   locationOfMergedLine,
   markDirtyIfSourcesChanged,
   readCheckedOutCommit,
@@ -86,6 +87,9 @@ export async function readDeployment(
     if (options.profile ?? options.writeUnits)
       throw new UsageError('--profile and --write-units need a Compose file: name it');
     const directory = await readUnitDirectories(paths, tree);
+    if (source.origin === undefined)
+      for (const warning of ignoredSubdirectoryWarnings(paths))
+        context.terminal.printError(warning);
     let selected: Deployment = selectDeployment(directory, options, paths, tree);
     if (selected.units.some((unit) => dockerfileSourceOf(unit) !== null)) {
       const { resolveDockerfileImages } =

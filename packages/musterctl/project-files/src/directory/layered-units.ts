@@ -107,6 +107,9 @@ function dropInsFor(name: string, layers: readonly DirectoryLayer[]): string[] {
     .map(([, { path }]) => path);
 }
 
+const hostDropInAdvice =
+  ": if that unit is the host's, move them to /etc/systemd/system of the machines";
+
 /** Explains why a directory `NAME.d` has no effect. Null if it is unrelated, like `conf.d`. */
 function whyUnused(
   name: string,
@@ -125,7 +128,7 @@ function whyUnused(
       : `it is not read: rename it to ${intended}.d`;
   }
   return fileFor(name, files) === undefined
-    ? `there is no unit ${name} for these drop-ins${suggestion(name)}`
+    ? `there is no unit ${name} for these drop-ins${suggestion(name) || hostDropInAdvice}`
     : `there is no instance ${name} for these drop-ins: ask for it in muster.yaml`;
 }
 

@@ -1,5 +1,11 @@
 import { join } from 'node:path';
-import { isUnitType, quadletTypeOf, templateOf, unsupportedQuadletReason } from '@muster/core';
+import {
+  isUnitType,
+  quadletTypeOf,
+  templateOf,
+  tryOrNull,
+  unsupportedQuadletReason,
+} from '@muster/core';
 import { describeFsError } from '../disk/file-problem.ts';
 import { maxFileBytes } from '../disk/read-file.ts';
 import {
@@ -32,8 +38,20 @@ export interface DirectoryLayer {
   readonly units: ReadonlyMap<string, LayerFile>;
   /** The drop-in directories, keyed by their name without `.d`. */
   readonly dropIns: ReadonlyMap<string, DropInDirectory>;
+  /** The links in `NAME.wants` and `NAME.requires`, keyed by their path within the directory. */
+  readonly links: ReadonlyMap<string, DependencyLink>;
   /** The path of muster.yaml. */
   readonly settings: string | null;
+}
+
+/** A link `OWNER.wants/UNIT` or `OWNER.requires/UNIT`. */
+export interface DependencyLink {
+  readonly path: string;
+  readonly owner: string;
+  readonly option: 'Wants' | 'Requires';
+  readonly unit: string;
+  /** Whether it leads to /dev/null, which takes the link of an earlier layer away. */
+  readonly isMasked: boolean;
 }
 
 interface DropInDirectory {
@@ -51,6 +69,7 @@ export interface DirectoryReadContext {
 
 type Entry = DirectoryEntry & { readonly path: string };
 
+const linkDirectorySuffix = /\.(?:wants|requires)$/;
 const composeFileName = /compose.*\.ya?ml$/;
 const composeAdvice = 'to deploy a Compose file, name it after "musterctl apply"';
 
@@ -61,6 +80,7 @@ export function listDirectoryLayer(
 ): DirectoryLayer {
   const units = new Map<string, LayerFile>();
   const dropIns = new Map<string, DropInDirectory>();
+  const links = new Map<string, DependencyLink>();
   let settings: string | null = null;
   const entries = list(directory, reading);
   for (const entry of entries ?? []) {
@@ -95,17 +115,19 @@ export function listDirectoryLayer(
         // Empty directories are ignored, because git does not track them.
         if (files.size > 0) dropIns.set(owner, { path, files });
       } else dropIns.set(stem, { path, files: new Map() });
+    } else if (entry.type === 'directory' && hasUnitType(name.replace(linkDirectorySuffix, ''))) {
+      for (const link of listLinks(entry, reading)) links.set(`${name}/${link.unit}`, link);
     } else checkOtherFile(entry, reading);
   }
   const hasDropIns = [...dropIns.values()].some(({ files }) => files.size > 0);
-  if (entries !== null && units.size === 0 && !hasDropIns && settings === null) {
+  if (entries !== null && units.size + links.size === 0 && !hasDropIns && settings === null) {
     const hint =
       subdirectoryHint([directory], reading.tree) +
       (entries.some(({ name }) => composeFileName.test(name)) ? `; ${composeAdvice}` : '');
     const message = `it has no unit file, drop-in or ${musterYamlFileName}${hint}`;
     reading.report({ kind: 'empty', path: directory, line: null, message });
   }
-  return { path: directory, units, dropIns, settings };
+  return { path: directory, units, dropIns, links, settings };
 }
 
 /** Detects unrelated files with a Quadlet extension, such as `meson.build` or `manual.pod`. */
@@ -145,6 +167,26 @@ function listDropIns(directory: Entry, reading: DirectoryReadContext): Map<strin
   return files;
 }
 
+/** As in systemd, only the name of a link counts. It often leads to /etc/systemd/system. */
+function listLinks(directory: Entry, reading: DirectoryReadContext): DependencyLink[] {
+  const owner = unitNameOf(directory.name.replace(linkDirectorySuffix, ''));
+  const option = directory.name.endsWith('.wants') ? 'Wants' : 'Requires';
+  const entries = (list(directory.path, reading) ?? []).filter(({ name }) => hasUnitType(name));
+  return entries.flatMap((entry) => {
+    const { name, path, type } = entry;
+    if (type !== 'link') {
+      reportUnused(
+        entry,
+        `systemd reads only links here: replace it with a link to ../${name}`,
+        reading,
+      );
+      return [];
+    }
+    const isMasked = tryOrNull(() => reading.tree.follow(path))?.type === 'null-device';
+    return { path, owner, option, unit: unitNameOf(name), isMasked };
+  });
+}
+
 /** Reports a misnamed file. Silently ignoring it would look as if its unit had been removed. */
 function checkOtherFile(entry: Entry, reading: DirectoryReadContext): void {
   const { name, type } = entry;
@@ -153,7 +195,11 @@ function checkOtherFile(entry: Entry, reading: DirectoryReadContext): void {
     reportUnused(entry, `it is not read: rename it to ${musterYamlFileName}`, reading);
   } else if (hasUnitType(name.replace(/\.(?:wants|requires|upholds)$/, ''))) {
     const advice = 'name the units in Wants=, Requires= or Upholds=';
-    reportUnused(entry, `directories of dependencies are not supported: ${advice}`, reading);
+    reportUnused(
+      entry,
+      `only directories NAME.wants and NAME.requires are read: ${advice}`,
+      reading,
+    );
   } else if (intended !== null) {
     // Short types resemble unrelated extensions (.path, .patch), so check the content too.
     if (!intended.endsWith('.service') && !hasUnitSection(entry, reading)) return;

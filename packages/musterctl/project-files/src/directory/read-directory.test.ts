@@ -174,7 +174,8 @@ test.each<[string, Files[string], string]>([
   ['wep.service.d/1.conf', text(1), 'wep.service.d: there is no unit wep.service'],
   ['web@1.service.d/1.conf', text(1), 'web@1.service.d: there is no instance'],
   ['web.d/1.conf', text(1), 'web.d: it is not read: rename it to web.service.d'],
-  ['web.service.wants/x.service', text(1), 'web.service.wants: directories of dependencies'],
+  ['web.service.wants/x.service', text(1), 'web.service.wants/x.service: systemd reads only links'],
+  ['web.service.upholds/x.service', '-> ../web.service', 'web.service.upholds: only directories'],
 ])('the file %j is refused (%#)', async (name, content, expected) => {
   const files = { ...web, ...template, 'ab/1.conf': text(1), [`a/${name}`]: content };
   expect(await problems(files)).toEqual([expect.stringContaining(`a/${expected}`)]);
@@ -353,5 +354,41 @@ describe('what is beyond a limit is refused with one sentence [nightly]', () => 
     const entries = `  web@0: &state loaded\n${lines(9998, (i) => `  web@${i + 1}: *state`)}`;
     const { units } = await read(settings(entries));
     expect(units.filter(({ desiredState }) => desiredState === 'loaded')).toHaveLength(9999);
+  });
+});
+
+describe('links in NAME.wants and NAME.requires', () => {
+  const link = '-> /etc/systemd/system/web.service';
+  const named = { ...web, 'a/muster.yaml': 'units: {web: loaded}' };
+  const target = '[Unit]\nDescription=All\n';
+  const enabled = `${text(0)}\n[Install]\nWantedBy=multi-user.target\n`;
+  const atBoot = { 'a/multi-user.target.wants/web.service': link };
+
+  test.each<[string, Files, (string | null)[]]>([
+    ['a target of the host', { ...named, ...atBoot }, [enabled]],
+    ['a line that exists', { ...named, ...atBoot, 'a/web.service': enabled }, [enabled]],
+    [
+      'a target of the directory',
+      { ...named, 'a/all.target': target, 'a/all.target.requires/web.service': link },
+      [`${target}Requires=web.service\n`, text(0)],
+    ],
+    [
+      'a unit of the host',
+      { 'a/all.target': target, 'a/all.target.wants/cron.service': link },
+      [`${target}Wants=cron.service\n`],
+    ],
+    [
+      'a link that a layer takes away',
+      { ...web, ...atBoot, 'b/multi-user.target.wants/web.service': masked },
+      [text(0)],
+    ],
+  ])('%s', async (_, files, texts) => {
+    expect((await read(files)).units.map((unit) => unit.text)).toEqual(texts);
+  });
+
+  test('muster.yaml has to name the unit', async () => {
+    expect(await problems({ ...web, ...atBoot })).toEqual([
+      expect.stringContaining('add "web: launched" or "web: loaded"'),
+    ]);
   });
 });

@@ -19,6 +19,7 @@ import {
 } from '@muster/core';
 import type { DesiredState, UnitFile, UnitOption } from '@muster/core';
 import type { BuildSettings } from './build-settings.ts';
+import { withDependencyLinks } from './dependency-links.ts';
 import { diskFileReader } from './disk-tree.ts';
 import { compareByCodeUnit } from './file-names.ts';
 import type { FileSystemReader } from './file-tree.ts';
@@ -112,7 +113,9 @@ function inspect(
     .flatMap((layer) => layer.settings ?? [])
     .map((path) => parseProjectSettings(path, readTextOrReport(tree, path, report) ?? '', report));
   const merged = readUnits(resolveLayeredUnits(layers, settings, report), reading);
-  const units = withStartHints(describeUnits(embedNamedFiles(merged), report), settings);
+  const stated = statedUnits(settings);
+  const linked = withDependencyLinks(merged, layers, (name) => stated.has(name), report);
+  const units = withStartHints(describeUnits(embedNamedFiles(linked), report), stated);
   if (units.length === 0 && problems.length === 0) {
     const message = `there is no unit file, or all are taken away by links to /dev/null${subdirectoryHint(paths, tree)}`;
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
@@ -277,12 +280,16 @@ function describeUnits(units: readonly MergedUnit[], report: ProblemCallback): D
   });
 }
 
+/** Returns the units that muster.yaml names, and the instances that it asks for. */
+function statedUnits(settings: readonly ProjectSettings[]): Set<string> {
+  const entries = [...new Map(settings.flatMap((each) => [...each.units]))];
+  return new Set(entries.flatMap(([name, { instances = [] }]) => [name, ...instances]));
+}
+
 function withStartHints(
   units: readonly DirectoryUnit[],
-  settings: readonly ProjectSettings[],
+  stated: ReadonlySet<string>,
 ): DirectoryUnit[] {
-  const entries = [...new Map(settings.flatMap((each) => [...each.units]))];
-  const stated = new Set(entries.flatMap(([name, { instances = [] }]) => [name, ...instances]));
   const hints = startHintsOf(units, (name) => stated.has(name));
   return units.map((unit) => {
     const startHint = hints.get(unit.name);

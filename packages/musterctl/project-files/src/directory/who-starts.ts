@@ -116,6 +116,6 @@ function isOneshot(unit: NamedFile): boolean {
   return unit.name.endsWith('.service') && lastOption(unit, 'Service', 'Type') === 'oneshot';
 }
 
-function hasSection({ options }: UnitFile, name: string): boolean {
+export function hasSection({ options }: UnitFile, name: string): boolean {
   return options.some(({ section }) => section === name);
 }

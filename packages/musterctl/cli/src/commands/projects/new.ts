@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError, readEnabledUnits } from '@muster/project-files';
 import { Argument, InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { reservedNameProblem } from '@muster/core';
@@ -26,6 +26,11 @@ import {
   templateFileMode,
 } from '@muster/new-project/stack-templates';
 import type { DatabaseName, StackTemplate } from '@muster/new-project/stack-templates';
+import {
+  assertNoSettings,
+  subfolderCommands,
+  writeUnitsProject,
+} from '@muster/new-project/units-folder';
 import type { NewSyncOptions } from '@muster/deploy/sync/sync-folder';
 import { withSyncOptions } from '@muster/deploy/sync/sync-options';
 
@@ -45,13 +50,12 @@ interface NewOptions extends NewSyncOptions {
 
 export function defineNewVerb(verb: Command, context: CommandContext): void {
   verb
-    .description('write a folder "units" that deploys the application in this folder')
+    .description('make a project of the application or the unit files in this folder')
     .addArgument(
-      new Argument('<stack>', 'the kind of application, postgres, or sync').choices([
-        ...stackNames,
-        'postgres',
-        'sync',
-      ]),
+      new Argument(
+        '[stack]',
+        'the kind of application, units (the default), postgres, or sync',
+      ).choices([...stackNames, 'units', 'postgres', 'sync']),
     )
     .argument('[url]', 'for sync: the repository to follow, as for git clone')
     .option('--project <name>', "the project (default: this folder's name)", parseProjectName)
@@ -83,7 +87,7 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
       '--update',
       'move the pinned Node.js to its newest release, or renew "postgres" or "sync"',
     );
-  addSyncOptions(verb).action(async (stack: string, url?: string) => {
+  addSyncOptions(verb).action(async (stack: string = 'units', url?: string) => {
     const options = verb.optsWithGlobals<NewOptions>();
     if (stack !== 'sync') refuseSyncArguments(verb, url);
     const lines = await write(stack, { ...options, ...(url && { url }) }, context);
@@ -131,6 +135,7 @@ async function write(
 
   if (stack === 'postgres') return writePostgres(options);
   if (stack === 'sync') return writeSync(options, terminal);
+  if (stack === 'units' && !options.update) return writeUnits(options);
   if (!options.update) return writeStack(stack, options, context);
 
   if (!pinsNode(stack, options))
@@ -139,6 +144,25 @@ async function write(
   if (given !== undefined)
     throw new UsageError(`--update changes only the version of Node.js, so leave out ${given}`);
   return updateNodePin(options.node, terminal);
+}
+
+function writeUnits(options: NewOptions): string[] {
+  assertNoSettings();
+  const folder = readEnabledUnits();
+  if (folder === null) {
+    const commands = subfolderCommands().map((command) => `\n  ${command}`);
+    const below =
+      commands.length === 0 ? '' : `\nFor the units in subfolders, run:${commands.join('')}`;
+    throw new UsageError(
+      `this folder has no unit files. For an application, name its stack, as in "musterctl new node": ${stackNames.join(', ')}${below}`,
+    );
+  }
+
+  const { project: _project, ...others } = options;
+  const given = givenApplicationOption(others);
+  if (given !== undefined)
+    throw new UsageError(`${given} is for applications, so leave it out, or name a stack`);
+  return writeUnitsProject(folder, chooseNames(options).project);
 }
 
 function pinsNode(stack: string, { build }: NewOptions): boolean {

@@ -5,6 +5,7 @@ import {
   findComposeLayers,
   formatProblem,
   hasUnitType,
+  ignoredSubdirectoryWarnings,
   directoryWarnings,
   withImpliedUnits,
   locationOfMergedLine,
@@ -101,6 +102,8 @@ export function defineVerifyVerb(
         ...ofTexts,
       ];
       for (const warning of ignoredDropInWarnings(found.sources)) terminal.printError(warning);
+      for (const warning of ignoredSubdirectoryWarnings(compose ? [] : found.directories))
+        terminal.printError(warning);
       if (!hasSystemdAnalyze(environment['PATH'])) {
         terminal.printError(
           "warning: systemd-analyze is missing, so systemd's own options are not checked",
