@@ -734,6 +734,9 @@ export {
   unitsWithBackup,
 } from './data/backup-job.ts';
 export { backupUnitsOf } from './data/backup-names.ts';
+export { defaultSnapshotOf } from './data/default-snapshot.ts';
+export type { DefaultSnapshot } from './data/default-snapshot.ts';
+export type { NewerSnapshot, SnapshotRef, SnapshotSummary } from './model/timer.ts';
 export { splitDataWarnings } from './data/split-data.ts';
 export { backupGroupsOf, isBeingRestored, unitsNeededForRestores } from './data/backup-groups.ts';
 export { isSameBackupGroup } from './model/backup-group.ts';

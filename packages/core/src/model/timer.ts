@@ -10,6 +10,30 @@ export interface TimerJobRun {
   readonly exit?: ProcessExit | undefined;
 }
 
+/** A snapshot of a unit's data. */
+export interface SnapshotRef {
+  /** The first eight digits of its id, which `--snapshot` takes. */
+  readonly id: string;
+  /** In ms since the epoch. */
+  readonly at: number;
+}
+
+/** A snapshot that is newer than the default of a restore. */
+export interface NewerSnapshot extends SnapshotRef {
+  /** Why it is not the default: `empty-start`, `partial` or `other-copy`. A later version may have more. */
+  readonly reason: string;
+}
+
+/** What a backup has found in the unit's repository after it has added its snapshot. */
+export interface SnapshotSummary {
+  /** In ms since the epoch. */
+  readonly listedAt: number;
+  /** The default of a restore. Absent if no snapshot qualifies. */
+  readonly chosen?: SnapshotRef | undefined;
+  /** The cluster's latest snapshot, unless that is the default. */
+  readonly newer?: NewerSnapshot | undefined;
+}
+
 /** A timer's state on one machine. Times are in ms since the epoch, by that machine's clock. */
 export interface TimerState {
   /** The time of systemd's `Persistent=` stamp file: the last trigger, or else the first start. */
@@ -19,10 +43,12 @@ export interface TimerState {
   readonly run?: TimerJobRun | undefined;
   /** The run before `run`. It is reported only while `run` is still running. */
   readonly previous?: TimerJobRun | undefined;
+  /** Only the timers of backups have it. */
+  readonly snapshots?: SnapshotSummary | undefined;
 }
 
 /** The latest trigger and run of a timer, merged from the reports of all machines. */
-export interface TimerHistory extends Pick<TimerState, 'stamp' | 'last'> {
+export interface TimerHistory extends Pick<TimerState, 'stamp' | 'last' | 'snapshots'> {
   /** The create revision of `unit/<name>`. */
   readonly incarnation: Revision;
   /** When the last successful run began. It is kept only for the timers of backups. */
@@ -66,6 +92,7 @@ export function sameTimer(a: TimerState | undefined, b: TimerState | undefined):
     a?.last === b?.last &&
     a?.next === b?.next &&
     a?.run?.at === b?.run?.at &&
-    a?.run?.result === b?.run?.result
+    a?.run?.result === b?.run?.result &&
+    a?.snapshots?.listedAt === b?.snapshots?.listedAt
   );
 }

@@ -39,6 +39,9 @@ export function mergeTimerHistory(
   const isGoodBackup = run?.result === 'success' && name.endsWith('-backup.timer');
   const lastSuccess = isGoodBackup ? run.at : before?.lastSuccess;
   const lastFailure = isUnfinished(run) ? lastFailureOf(before, states, limit) : undefined;
+  const [snapshots] = [before?.snapshots, ...states.map(({ timer }) => timer?.snapshots)]
+    .flatMap((each) => (each === undefined || each.listedAt > limit ? [] : each))
+    .sort((a, b) => b.listedAt - a.listedAt);
   return {
     incarnation,
     stamp,
@@ -46,6 +49,7 @@ export function mergeTimerHistory(
     run,
     ...(lastFailure && { lastFailure }),
     ...(lastSuccess !== undefined && { lastSuccess }),
+    ...(snapshots && { snapshots }),
   };
 }
 

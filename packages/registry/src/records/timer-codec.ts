@@ -1,5 +1,11 @@
 import { parseProcessExit } from '@muster/core';
-import type { TimerRecord, TimerJobRun, TimerState } from '@muster/core';
+import type {
+  NewerSnapshot,
+  SnapshotSummary,
+  TimerRecord,
+  TimerJobRun,
+  TimerState,
+} from '@muster/core';
 import * as field from './fields.ts';
 import { singletonCodec } from './table-codec.ts';
 
@@ -8,6 +14,15 @@ const runFields: field.FieldReaderTable<TimerJobRun> = {
   result: field.text,
   exit: field.optional(field.objectWith(parseProcessExit)),
 };
+
+const snapshotFields = { id: field.text, at: field.count };
+const snapshots = field.optional(
+  field.object<SnapshotSummary>({
+    listedAt: field.count,
+    chosen: field.optional(field.object(snapshotFields)),
+    newer: field.optional(field.object<NewerSnapshot>({ ...snapshotFields, reason: field.text })),
+  }),
+);
 
 export const { encode: encodeTimer, parse: parseTimer } = singletonCodec<TimerRecord>({
   incarnation: field.count,
@@ -18,6 +33,7 @@ export const { encode: encodeTimer, parse: parseTimer } = singletonCodec<TimerRe
   lastFailure: field.optional(
     field.object({ ...runFields, machine: field.text, bootId: field.text }),
   ),
+  snapshots,
 });
 
 export const timerStateFields: field.FieldReaderTable<TimerState> = {
@@ -26,4 +42,5 @@ export const timerStateFields: field.FieldReaderTable<TimerState> = {
   next: field.optional(field.count),
   run: field.optional(field.object(runFields)),
   previous: field.optional(field.object(runFields)),
+  snapshots,
 };
