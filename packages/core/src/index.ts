@@ -733,6 +733,17 @@ export {
   generateBackupUnits,
   unitsWithBackup,
 } from './data/backup-job.ts';
+export {
+  allDataCopies,
+  dataCopiesOf,
+  dataCopyKinds,
+  goBackCommand,
+  keptDirectoriesOf,
+  removeCopyCommand,
+  unitUsingPath,
+} from './data/copies.ts';
+export type { DataCopy } from './data/copies.ts';
+export type { DirectoryMeasurement, FoundDirectory, MachineData } from './model/data-copy.ts';
 export { backupUnitsOf } from './data/backup-names.ts';
 export { defaultSnapshotOf } from './data/default-snapshot.ts';
 export type { DefaultSnapshot } from './data/default-snapshot.ts';

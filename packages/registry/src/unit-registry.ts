@@ -54,6 +54,7 @@ import { encodeRequestedMoves, encodeRebalance } from './records/move-codec.ts';
 import { projectRegistry } from './project-registry.ts';
 import { pinsWrite, machineLossWrite, unitRecordWrite } from './records/unit-writes.ts';
 import { encodeDataOperation } from './records/data-operation-codec.ts';
+import { encodeMachineData } from './records/machine-data-codec.ts';
 import { encodePackageUpdates } from './records/package-codec.ts';
 import { CompactedError, get, inChunks, singleKeyRange, put, getKey } from './store/store.ts';
 import type { StoredKey } from './store/store.ts';
@@ -112,6 +113,8 @@ export class EtcdUnitRegistry implements UnitRegistry {
     this.bundles = new EtcdBundleRegistry({ keys, read: this.#readTrusted.bind(this), write: one });
     this.history = options.history;
     this.dataOperations = {
+      writeMachineData: (machine, data, expect) =>
+        one(recordWrite(keys.machineData(machine), expect, data, encodeMachineData)),
       write: (unit, operation, expect) =>
         one(recordWrite(keys.dataOperation(unit), expect, operation, encodeDataOperation)),
       whileUnchanged: ({ unit, modRevision }) =>

@@ -101,6 +101,7 @@ class View {
       restore: null,
       releases: new Map(),
       dataOperations: new Map(),
+      machineData: new Map(),
       updateGroups: new Map(),
       packageUpdates: new Map(),
       limits: new Map(),

@@ -1,4 +1,5 @@
 import type { BackupStorage } from '../model/backup-storage.ts';
+import type { MachineData } from '../model/data-copy.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import type { Address } from '../model/address.ts';
 import { isHolder } from '../model/assignment.ts';
@@ -106,6 +107,8 @@ export interface ClusterSnapshot {
   readonly packageUpdates: ReadonlyMap<string, PackageUpdates>;
   /** The latest move with data or restore of each unit. */
   readonly dataOperations: ReadonlyMap<string, DataOperation>;
+  /** The directories of sticky units on each machine, including the machines that are down. */
+  readonly machineData: ReadonlyMap<string, MachineData>;
   readonly projects: ReadonlyMap<string, Project>;
   /** The limits, by project. `allProjectLimits` adds the projects whose record is corrupt. */
   readonly limits: ReadonlyMap<string, StoredLimits>;

@@ -18,6 +18,7 @@ import type { UpdateGroup } from '../model/update.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Restore } from '../recovery/restore.ts';
 import type { KeptCopy, KeptReleaseWrite } from '../recovery/kept.ts';
+import type { MachineData } from '../model/data-copy.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import type { ClusterSnapshot, ClusterView } from './cluster-view.ts';
 import type { NotifySettings, OngoingAlert, AlertWebhookUrls } from '../model/notify.ts';
@@ -210,6 +211,12 @@ interface BackupStorageRegistry {
 }
 
 interface DataOperationRegistry {
+  /** Writes what a machine has found on its disks, or removes the record if `data` is null. */
+  writeMachineData(
+    machine: string,
+    data: MachineData | null,
+    expect: Revision,
+  ): Promise<UnitWriteResult>;
   /** Writes the operation of a unit, or removes it if `operation` is null. */
   write(unit: string, operation: DataOperation | null, expect: Revision): Promise<UnitWriteResult>;
   /** Returns a registry whose writes also have a conflict if this record has changed. */

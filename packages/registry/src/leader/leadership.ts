@@ -474,7 +474,12 @@ function removeMachineLossWrites(
   if (!isForgotten) return [end];
   const whole: ConditionalWrite = {
     expect: new Map([...end.expect, [keys.machine(machine), 0]]),
-    ops: [...end.ops, remove(keys.settings(machine)), remove(keys.maintenance(machine))],
+    ops: [
+      ...end.ops,
+      remove(keys.settings(machine)),
+      remove(keys.maintenance(machine)),
+      remove(keys.machineData(machine)),
+    ],
     nonce: null,
   };
   return [whole, end];

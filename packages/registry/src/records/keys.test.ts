@@ -98,6 +98,12 @@ test.each([
     '/muster/data-operation/a.service',
     { type: 'dataOperation', unit: 'a.service' },
   ],
+  [
+    'data',
+    keys.machineData('m1'),
+    '/muster/machine-data/m1',
+    { type: 'machineData', machine: 'm1' },
+  ],
   ['packages', keys.packages('g'), '/muster/packages/g', { type: 'packages', group: 'g' }],
   ['a group', keys.updates('g'), '/muster/updates/g', { type: 'updates', group: 'g' }],
   ['a project', keys.project('p'), '/muster/project/p', { type: 'project', project: 'p' }],

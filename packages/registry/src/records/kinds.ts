@@ -11,6 +11,7 @@ import { parseEncryption } from './encryption-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
+import { parseMachineData } from './machine-data-codec.ts';
 import { parseMaintenance, parseServerTurn, parseUpdateGroup } from './maintenance-codec.ts';
 import { parseRequestedMoves, parseRebalance } from './move-codec.ts';
 import { parseNotified, parseNotify } from './notify-codec.ts';
@@ -70,6 +71,9 @@ export const recordKinds = {
   }),
   dataOperation: namedRecordKind(['data-operation', 'unit'], parseDataOperation, {
     field: 'dataOperations',
+  }),
+  machineData: namedRecordKind(['machine-data', 'machine'], parseMachineData, {
+    field: 'machineData',
   }),
   runs: namedRecordKind(['runs', 'unit'], parseRuns, { field: 'runs', changed: 'units' }),
   timer: namedRecordKind(['timer', 'unit'], (_, s) => parseTimer(s), { field: 'timers' }),

@@ -23,6 +23,7 @@ import { encodeUnitState } from './state-codec.ts';
 import { encodeTimer } from './timer-codec.ts';
 import { encodeBundleReplicas, encodeBundle } from './bundle-codec.ts';
 import { encodeDataOperation } from './data-operation-codec.ts';
+import { encodeMachineData } from './machine-data-codec.ts';
 import { encodePackageUpdates } from './package-codec.ts';
 import type { Delete, Put } from '../store/store.ts';
 
@@ -71,6 +72,7 @@ const encoders: {
   told: String,
   updates: encodeUpdateGroup,
   dataOperation: encodeDataOperation,
+  machineData: encodeMachineData,
   packages: encodePackageUpdates,
   project: encodeProject,
   limits: encodeLimits,

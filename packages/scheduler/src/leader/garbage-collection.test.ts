@@ -58,6 +58,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     restore: null,
     releases: new Map(),
     dataOperations: new Map(),
+    machineData: new Map(),
     updateGroups: new Map(),
     packageUpdates: new Map(),
     limits: new Map(),

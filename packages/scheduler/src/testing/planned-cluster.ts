@@ -282,6 +282,7 @@ export class PlannedCluster {
       releases: new Map(),
       limits: this.limits,
       dataOperations: new Map(),
+      machineData: new Map(),
       updateGroups: this.updateGroups,
       packageUpdates: new Map(),
       ...this.#projects,

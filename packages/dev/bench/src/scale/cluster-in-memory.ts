@@ -147,6 +147,7 @@ export class ClusterInMemory {
       restore: null,
       releases: new Map(),
       dataOperations: new Map(),
+      machineData: new Map(),
       updateGroups: new Map(),
       packageUpdates: new Map(),
       limits: new Map(),
