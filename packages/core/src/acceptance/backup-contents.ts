@@ -4,7 +4,7 @@ import { isGeneratedBackupSecret } from '../data/backup-secret.ts';
 import { currentFactsOf, currentFileOf, unitsTiedTo } from '../data/directories.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Unit } from '../model/unit.ts';
-import { mergeTimerHistory } from '../status/timer-history.ts';
+import { mergeTimerHistory } from '../unit-facts/timer-history.ts';
 import { optionValues } from '../unit-file/parser.ts';
 
 /** The facts that `restore --dry-run -o json` prints about a backup. Times are in ms since the epoch. */

@@ -1,6 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { NewerSnapshot, SnapshotRef } from '../model/timer.ts';
-import { mergeTimerHistory } from '../status/timer-history.ts';
+import { mergeTimerHistory } from '../unit-facts/timer-history.ts';
 import { backupUnitsOf } from './backup-names.ts';
 
 /** What the cluster knows about the snapshot that `data restore` takes without `--snapshot`. */

@@ -6,7 +6,7 @@ import { diskImageOf, unreservedImageBytes } from '../options/disk-max.ts';
 import { formatBytes } from '../text/quantities.ts';
 import { optionValues } from '../unit-file/parser.ts';
 import type { ProblemFinder } from './finding.ts';
-import { mergeTimerHistory } from './timer-history.ts';
+import { mergeTimerHistory } from '../unit-facts/timer-history.ts';
 
 const overdueMs = 6 * 3_600_000;
 /** A new secret has this long to reach its machines. */

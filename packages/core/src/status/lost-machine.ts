@@ -4,7 +4,7 @@ import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
 import { shortList } from '../text/first-few.ts';
 import { certificateExpiredOn, rejoinAdvice } from './expiry-problems.ts';
 import type { ProblemEvidence } from './finding.ts';
-import { mergeTimerHistory } from './timer-history.ts';
+import { mergeTimerHistory } from '../unit-facts/timer-history.ts';
 import { absentMachineBlocking } from './unit-problems.ts';
 
 export const replaceServerCommand = 'musterctl setup root@ANY-SERVER root@NEW-HOST';

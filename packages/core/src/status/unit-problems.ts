@@ -23,7 +23,7 @@ import { cannotExecuteProgram, missingProgramOf } from './missing-program.ts';
 import { explainedBackupJobs } from './data-backup-problems.ts';
 import { failedRestoreAdvice } from './data-operation-problems.ts';
 import { countServing, isWantedService, serviceOf } from './service-impact.ts';
-import { decisiveTimerRuns } from './timer-history.ts';
+import { decisiveTimerRuns } from '../unit-facts/timer-history.ts';
 
 /** The verb in the title of each condition's finding. */
 const verbs = {

@@ -2,7 +2,7 @@ import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { hasTimerRunFailed, maxTimerSkewMs } from '../model/timer.ts';
 import type { TimerHistory } from '../model/timer.ts';
 import type { UnitState } from '../model/unit-state.ts';
-import { unitFactsIn } from '../unit-facts/unit-facts.ts';
+import { unitFactsIn } from './unit-facts.ts';
 
 /**
  * Merges the machines' reports of a timer into its stored history. Null if there is none.
