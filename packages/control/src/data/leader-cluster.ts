@@ -1,5 +1,6 @@
 import { CommandFailedError, ConflictError, linkSignals, movesUnderWay } from '@muster/core';
 import type { ClusterView, DesiredState, Log } from '@muster/core';
+import { MachineAbsentError } from '@muster/data';
 import type { DataCluster } from '@muster/data';
 import type { WaitProgressLine } from '@muster/protocol';
 import type { ControlContext } from '../common/context.ts';
@@ -116,9 +117,12 @@ async function awaitMove(task: OperationTask, name: string, afterRevision: numbe
   await task.view.atLeast(afterRevision, viewCatchUpTimeoutMs);
   let failure: string | undefined;
   await awaitCondition(task, () => {
-    const move = movesUnderWay(task.view.snapshot().moves).find(({ units }) =>
-      units.includes(name),
-    );
+    const { moves, machines, hostnames } = task.view.snapshot();
+    const { phase, to } = task.operation.record;
+    const move = movesUnderWay(moves).find(({ units }) => units.includes(name));
+    // The scheduler would wait for that machine without a limit.
+    if (move !== undefined && phase === 'switching' && !machines.has(to))
+      throw new MachineAbsentError(to, hostnames?.get(to) ?? to);
     failure ??= move?.failure;
     return move === undefined ? null : `${name} has not reached its new machine yet`;
   });

@@ -194,7 +194,8 @@ export class LeaderDataOperationHost implements DataOperationHost {
     const { kind, phase, to, original, wayBack } = this.state();
     const hasFailed = this.state().error !== undefined;
     if (kind === 'move') {
-      if (phase === 'switching') return Infinity;
+      const hasLostTarget = error instanceof MachineAbsentError && error.machine === to;
+      if (phase === 'switching') return hasLostTarget && original !== undefined ? 0 : Infinity;
     } else if (wayBack !== undefined) {
       const onlyLeavesTarget = wayBack === 'done' && to !== original?.machine;
       if (!(onlyLeavesTarget && this.#isAbsent(to))) return restoreOutageMs;
@@ -211,7 +212,7 @@ export class LeaderDataOperationHost implements DataOperationHost {
     if (known?.aborted === false) return known;
     const absent = new AbortController();
     const { signal } = linkSignals([this.#task.operation.ended, absent.signal]);
-    const error = new MachineAbsentError(`${this.hostnameOf(machine)} is down`);
+    const error = new MachineAbsentError(machine, this.hostnameOf(machine));
     const unsubscribe = this.#task.view.onChange(() => {
       if (tryOrNull(() => this.#isAbsent(machine))) absent.abort(error);
     });
@@ -222,7 +223,7 @@ export class LeaderDataOperationHost implements DataOperationHost {
 
   #assertPresent(machine: string): void {
     const hostname = this.hostnameOf(machine);
-    if (this.#isAbsent(machine)) throw new MachineAbsentError(`${hostname} is down`);
+    if (this.#isAbsent(machine)) throw new MachineAbsentError(machine, hostname);
   }
 
   #isAbsent(machine: string): boolean {

@@ -39,7 +39,8 @@ export function storedUnitFile(snapshot: ClusterSnapshot, name: string): StoredU
   const unit = snapshot.units.get(name);
   if (unit === undefined) return null;
   const { options } = currentFileOf(snapshot, name);
-  return { options, desiredState: unit.desiredState, project: unit.project?.name };
+  const { desiredState, modRevision } = unit;
+  return { options, desiredState, modRevision, project: unit.project?.name };
 }
 
 /** Returns the operation that a musterctl carries out itself, or has left unfinished. */

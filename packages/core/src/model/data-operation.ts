@@ -76,6 +76,8 @@ export interface DataOperationState {
   readonly original?: OriginalData | undefined;
   /** The lines of the step `fingerprint` for the new data, from before any unit could write to them. */
   readonly fingerprints?: readonly string[] | undefined;
+  /** The etcd revision at which a move has stopped the units. No unit starts without a later write. */
+  readonly stopRevision?: Revision | undefined;
   /** The progress of the return to `original`. Once it is `done`, the units may write to those data. */
   readonly wayBack?: 'begun' | 'done' | undefined;
   /** The operation is `musterctl data undo`, and only returns to the `original` of a restore. */

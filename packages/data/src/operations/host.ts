@@ -13,7 +13,14 @@ import type {
 /** A machine has not answered. The same step may succeed later. */
 export class ContactLostError extends CommandFailedError {}
 
-export class MachineAbsentError extends ContactLostError {}
+export class MachineAbsentError extends ContactLostError {
+  readonly machine: string;
+
+  constructor(machine: string, hostname: string) {
+    super(`${hostname} is down`);
+    this.machine = machine;
+  }
+}
 
 /** A step has not run to its end. The message may contain its error output. */
 export class StepKilledError extends ContactLostError {}
@@ -65,6 +72,8 @@ export interface DataSteps {
 export interface StoredUnitFile extends UnitFile {
   readonly desiredState: DesiredState;
   readonly project?: string | undefined;
+  /** Only the leader knows it. */
+  readonly modRevision?: number;
 }
 
 /** The calls to the cluster. The leader makes them directly, and musterctl through the API. */

@@ -45,6 +45,9 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     if (this.state.phase === 'copying' || this.state.phase === 'stopped') await this.#copyAndMove();
     if (this.state.phase === 'switching')
       await host.save({ phase: 'starting', oldData: await this.#retire() });
+    // The launch ends the proof that nothing was written, so the machine has to answer just before.
+    if (await this.#wasNeverLaunched())
+      await (await this.machine(to)).run('assert-installed', this.state.paths);
     const { launched } = this.state;
     if (launched.length > 0)
       await host.say(`Starting ${launched.join(', ')} on ${host.hostnameOf(to)}`);
@@ -54,11 +57,23 @@ export class DataMove extends DataProcedure<DataMoveStep> {
   }
 
   /** Starts the units on their old machine, which needs no lock, and then removes the copy. */
-  protected async revert(): Promise<boolean> {
+  protected async revert(failure: unknown): Promise<boolean> {
     const { host } = this;
-    const { phase, launched, wayBack } = this.state;
-    if (phase === 'starting' || wayBack !== undefined) return this.#revertStart();
-    if (phase === 'switching') return false;
+    const { phase, launched, wayBack, original } = this.state;
+    const hasLostTarget =
+      failure instanceof MachineAbsentError && failure.machine === this.state.to;
+    if (phase === 'switching' && !(hasLostTarget && original !== undefined)) return false;
+
+    if (phase === 'switching' || phase === 'starting' || wayBack !== undefined) {
+      const hasNeverArrived = phase === 'switching' && (await this.#pinnedMachine()) === this.#from;
+      const isUnused = hasNeverArrived || (await this.#wasNeverLaunched());
+      try {
+        await this.retrying(() => (isUnused ? this.#pinBack() : this.#moveBack()));
+      } catch (obstacle) {
+        return this.#stayOnTarget(obstacle);
+      }
+      if (!isUnused) return this.#finishMoveBack();
+    }
 
     // If the old machine was forgotten, the units would start without their data.
     if ((await this.#pinnedMachine()) !== this.#from) {
@@ -68,41 +83,97 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     await host.save({ phase: 'reverting' });
     if (launched.length > 0)
       await host.say(`Starting ${launched.join(', ')} on ${host.hostnameOf(this.#from)} again`);
+    if (this.state.stopRevision !== undefined) await this.#loadAgain();
     await this.writeState(launched, 'launched');
     await this.cleanUp('discard');
     return true;
   }
 
-  /** After a failed start, both machines have complete data, so the units are launched on one. */
-  async #revertStart(): Promise<boolean> {
+  /**
+   * Whether the records prove that no machine was told to start the units since their stop. A lost
+   * machine then has not started them, and will not do so from its cached assignments either.
+   */
+  async #wasNeverLaunched(): Promise<boolean> {
+    const { units, stopRevision = 0, wayBack } = this.state;
+    const stored = await Promise.all(units.map((name) => this.host.cluster.unit(name)));
+    return stored.every(
+      (unit) =>
+        (unit?.modRevision ?? Infinity) <= stopRevision ||
+        (wayBack === 'begun' && unit?.desiredState === 'inactive'),
+    );
+  }
+
+  /** Takes units that have never started on the new machine back, which needs no answer from there. */
+  async #pinBack(): Promise<void> {
+    const { host } = this;
+    const { unit, units, paths, stopRevision = 0 } = this.state;
+
+    // Unloading ends the scheduler's move, and only then can the pins change without their machine.
+    await host.save({ phase: 'reverting', wayBack: 'begun', stopRevision });
+    await host.cluster.awaitMove(unit, await this.reachState(units, 'inactive'));
+
+    const pins = await host.cluster.pins();
+    const moved = pins.filter((pin) => units.includes(pin.unit) && pin.machine !== this.#from);
+    if (moved.some(({ machine }) => machine !== this.state.to))
+      throw new CommandFailedError(movedElsewhereText);
+    if (moved.length > 0) {
+      const source = await this.machine(this.#from);
+      await source.run('assert-kept', paths);
+      await source.run('put-back', paths);
+    }
+    for (const pin of moved) await host.cluster.moveUnit(pin.unit, this.#from, { leaveData: true });
+
+    await this.addToError(
+      `${unit} is back on ${host.hostnameOf(this.#from)}, and no write was lost.`,
+    );
+    await host.save({ wayBack: undefined, fingerprints: undefined, oldData: [] });
+  }
+
+  /** Loads the units that `#pinBack` has unloaded. */
+  async #loadAgain(): Promise<void> {
+    const { units } = this.state;
+    const stored = await Promise.all(units.map((name) => this.host.cluster.unit(name)));
+    const unloaded = units.filter((_, index) => stored[index]?.desiredState === 'inactive');
+    await this.writeState(unloaded, 'loaded');
+  }
+
+  /** Both machines have complete data, so units that cannot go back are launched on the new one. */
+  async #stayOnTarget(obstacle: unknown): Promise<boolean> {
+    const { host } = this;
+    const { unit, to, phase, wayBack } = this.state;
+    const [source, target] = [host.hostnameOf(this.#from), host.hostnameOf(to)];
+    if ((await this.#pinnedMachine()) !== to) throw obstacle;
+
+    const oldData = phase === 'switching' ? await this.#retire() : this.state.oldData;
+    if (wayBack !== undefined) await this.#loadAgain();
+    await host.save({ phase: 'starting', wayBack: undefined, oldData });
+    await this.keepLaunched();
+    await this.addToError(`${unit} stays on ${target}, because ${messageOf(obstacle)}.`);
+    await this.addToError(
+      obstacle instanceof MachineAbsentError && obstacle.machine === to
+        ? `${source} keeps the data from before the move. To see the way back: musterctl status`
+        : `Once ${source} runs and is not cordoned, take it back with its data: ${dataOperationCommand(this.state, source)}`,
+    );
+    if (wayBack !== undefined)
+      await this.orWarn('the old data may keep their names', () => this.#retire());
+    return true;
+  }
+
+  async #finishMoveBack(): Promise<boolean> {
     const { host } = this;
     const { unit, to, paths, launched } = this.state;
     const [source, target] = [host.hostnameOf(this.#from), host.hostnameOf(to)];
 
-    try {
-      if (this.state.wayBack !== 'done') await this.retrying(() => this.#moveBack());
-    } catch (obstacle) {
-      if ((await this.#pinnedMachine()) !== to) throw obstacle;
-      const hasBegun = this.state.wayBack !== undefined;
-      await host.save({ phase: 'starting', wayBack: undefined });
-      await this.keepLaunched();
-      await this.addToError(`${unit} stays on ${target}, because ${messageOf(obstacle)}.`);
-      await this.addToError(
-        `Once ${source} runs and is not cordoned, take it back with its data: ${dataOperationCommand(this.state, source)}`,
-      );
-      if (hasBegun) await this.orWarn('the old data may keep their names', () => this.#retire());
-      return true;
-    }
-
     if (launched.length > 0) await host.say(`Starting ${launched.join(', ')} on ${source} again`);
+    await this.#loadAgain();
     await this.writeState(launched, 'launched');
     await this.addToError(`${unit} is back on ${source}, and no write was lost.`);
     await this.orWarn(`the unused copy keeps its name on ${target}`, async () => {
-      await (await this.machine(to)).run('retire', paths);
-      for (const path of paths)
-        await host.say(
-          `The unused copy stays in ${target}:${path}.moved-${this.state.id} until you remove it.`,
-        );
+      const kept = linesOf(await (await this.machine(to)).run('retire', paths));
+      for (const path of paths) {
+        const name = kept.includes(path) ? path : `${path}.moved-${this.state.id}`;
+        await host.say(`The unused copy stays in ${target}:${name} until you remove it.`);
+      }
     });
     return true;
   }
@@ -110,7 +181,8 @@ export class DataMove extends DataProcedure<DataMoveStep> {
   /** Mirrors the move: the old data get their names back before the pin changes. */
   async #moveBack(): Promise<void> {
     const { host } = this;
-    const { unit, to, paths, original } = this.state;
+    const { unit, to, paths, original, wayBack } = this.state;
+    if (wayBack === 'done') return;
     if (original === undefined) throw new CommandFailedError('a musterd is too old to go back');
 
     await host.cluster.awaitMove(unit, 0);
@@ -149,7 +221,8 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     await this.#copyAndVerify(machines, directories);
     const markers = linesOf(await machines.source.run('list-markers', this.state.units));
     if (markers.length > 0) await machines.target.run('copy-markers', markers);
-    await this.beginSwitch({ fingerprints: await this.takeFingerprints(directories) });
+    const fingerprints = await this.takeFingerprints(directories);
+    await this.beginSwitch({ fingerprints, stopRevision: unchangedSince });
 
     await host.say(`Moving ${this.state.units.join(', ')} to ${machines.target.hostname}`);
     const { revision } = await host.cluster
@@ -274,14 +347,21 @@ export class DataMove extends DataProcedure<DataMoveStep> {
 
   /**
    * Renames the old directories, so that no unit can return to them once the copy has run. The copy
-   * is verified, so a lost machine does not keep the units down.
+   * is verified, so neither a lost machine nor a read-only disk keeps the units down.
    * @returns the paths of the old data
    */
   async #retire(): Promise<readonly string[]> {
     const { id, paths } = this.state;
     try {
-      await (await this.machine(this.#from)).run('retire', paths);
-      return paths.map((path) => `${path}.moved-${id}`);
+      const source = await this.machine(this.#from);
+      const kept = linesOf(await source.run('retire', paths));
+      for (const path of kept)
+        await this.host.say(
+          escapeControls(
+            `warning: ${source.hostname} cannot rename ${path}, so the old data keep that name`,
+          ),
+        );
+      return paths.map((path) => (kept.includes(path) ? path : `${path}.moved-${id}`));
     } catch (error) {
       if (!(error instanceof MachineAbsentError)) throw error;
       await this.host.say(`warning: ${error.message}, so its old data may keep their names`);

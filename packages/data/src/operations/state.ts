@@ -22,7 +22,7 @@ export function inheritedState(
   if (phase === 'copying') return { id };
   if (earlier.kind === 'move') {
     const next = phase === 'reverting' ? 'stopped' : phase;
-    return { id, phase: next, units, launched, paths, oldData };
+    return { id, phase: next, units, launched, paths, oldData, stopRevision: earlier.stopRevision };
   }
   const isInstalled =
     phase === 'starting' && earlier.to === wanted.to && earlier.snapshot === wanted.snapshot;

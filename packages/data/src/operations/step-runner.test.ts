@@ -29,7 +29,7 @@ test.each(['lease', 'lock'])(
     const startOnTarget = async (): Promise<RemoteRun> =>
       runs.pop() ??
       new Promise(() =>
-        lost === 'lock' ? lock.detach() : absent.abort(new MachineAbsentError('absent')),
+        lost === 'lock' ? lock.detach() : absent.abort(new MachineAbsentError('m1', 'absent')),
       );
     const source = new DataStepRunner(async () => sender, place, 'move', 'id');
     const target = new DataStepRunner(startOnTarget, place, 'move', 'id', absent.signal);

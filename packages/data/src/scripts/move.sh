@@ -91,25 +91,32 @@ step_assert_unchanged() {
   is_unchanged "$@" || fail "something has written to $* after the units stopped"
 }
 
+retire_directory() {
+  local directory=$1 retired=$1.moved-$MOVE_ID public
+  if [[ ! -e $retired ]] && [[ -d $directory || -e $(image_file "$directory") ]]; then
+    set_aside "$directory" "$retired"
+  fi
+  if is_volume "$directory"; then
+    mkdir -p "$directory"
+  fi
+  public=$(public_path "$directory")
+  if [[ -L $public ]]; then
+    rm "$public"
+  fi
+}
+
+# Prints the directories that keep their names, as on a read-only disk.
 step_retire() {
-  local directory retired public
+  local directory
   if ! is_unchanged "$@"; then
     fail "something has written to $* after the units stopped;" \
       'the copy lacks that, and a plain move returns to these data'
   fi
   rm -f "$REMEMBERED_FILE"
   for directory in "$@"; do
-    retired=$directory.moved-$MOVE_ID
-    if [[ ! -e $retired ]] && [[ -d $directory || -e $(image_file "$directory") ]]; then
-      set_aside "$directory" "$retired"
-    fi
-    if is_volume "$directory"; then
-      mkdir -p "$directory"
-    fi
-    public=$(public_path "$directory")
-    if [[ -L $public ]]; then
-      rm "$public"
-    fi
+    # A failure ends only this background job. In a condition, it would not even end that.
+    retire_directory "$directory" &
+    wait $! || [[ -e $directory.moved-$MOVE_ID ]] || echo "$directory"
   done
 }
 

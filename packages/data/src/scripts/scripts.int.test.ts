@@ -161,6 +161,18 @@ describe('move', () => {
     expect(list('/var/lib')).toEqual(['db.moved-m1']);
     expect(read(`${db}.moved-m1/file`)).toBe('newer');
   });
+
+  test('names a directory that it cannot retire, and still fails after a late write', () => {
+    const onReadOnlyDisk = `mount -o remount,bind,ro /var/lib\n${dataMoveScript}`;
+    write(`${db}/file`, 'old');
+    move('remember', db);
+    expect(run(onReadOnlyDisk, 'm1', 'retire', db)).toBe(`${db}\n`);
+    expect(read(`${db}/file`)).toBe('old');
+
+    move('remember', db);
+    write(`${db}/file`, 'newer');
+    expect(() => run(onReadOnlyDisk, 'm1', 'retire', db)).toThrow('the copy lacks that');
+  });
 });
 
 describe('restore', () => {

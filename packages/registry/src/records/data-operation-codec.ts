@@ -29,6 +29,7 @@ export const { encode: encodeDataOperation, parse: parseDataOperation } = namedC
     }),
   ),
   fingerprints: field.optional(field.texts),
+  stopRevision: field.optional(field.count),
   wayBack: field.optional(field.oneOf(['begun', 'done'])),
   isUndo: field.trueOrAbsent,
   hasStartFailed: field.trueOrAbsent,
