@@ -515,6 +515,7 @@ export {
   hasPlacementOption,
   impliedMachineOf,
   togetherTargetName,
+  withoutSettledDataWarnings,
 } from './options/implied-placement.ts';
 export { readUnitListOption } from './options/option-values.ts';
 export type { CompanionUnit } from './options/companions.ts';

@@ -151,7 +151,7 @@ export async function planProject(
       };
       const byUnit = [preview.warnings, ...secrets.warnings];
       const more = byUnit.flatMap((warnings) => warnings?.get(unit) ?? []);
-      return { ...placed, warnings: change.warnings.concat(warningsOf(placed), more) };
+      return { ...placed, warnings: warningsOf(placed).concat(more) };
     }),
     others: withLeftDataWarnings(snapshot, preview.others),
     refusals: [...reasonsToRefuseApply(draft, forecast), ...secrets.refusals],

@@ -7,6 +7,7 @@ import {
   unitDnsNames,
   unitFactsIn,
   unkeptVolumesOf,
+  withoutSettledDataWarnings,
 } from '@muster/core';
 import { confinementWarnings } from '@muster/core/confinement';
 import { bundleDigestsBySource } from '@muster/core/files';
@@ -25,7 +26,7 @@ import type { RevisionDraft } from './draft.ts';
 import { leftDataWarnings } from './left-data-warnings.ts';
 import { sharedDataDirWarner } from './shared-data.ts';
 
-/** Returns a function that warns of what a change means for data, routes and the next failover. */
+/** Returns a function that adds to a change's warnings those about data, routes and failover. */
 export function planWarningFinder(
   draft: RevisionDraft,
 ): (change: PlannedUnitChangeBody) => string[] {
@@ -64,6 +65,7 @@ export function planWarningFinder(
   const ofPorts = openPortWarner(snapshot);
   const ofDestroy = draft.request.destroy === true ? destroyedProjectWarner(draft) : () => [];
   return (change) => [
+    ...fileWarnings(draft, change),
     ...ofData(change),
     ...leftDataWarnings(draft, change, hashes.get(change.unit)),
     ...deletedVolumeWarnings(draft, change),
@@ -83,6 +85,12 @@ export function planWarningFinder(
     ...[ofRoutes.get(change.unit) ?? []].flat(),
     ...(ofLostRoutes.get(change.unit) ?? []),
   ];
+}
+
+function fileWarnings({ wanted }: RevisionDraft, change: PlannedUnitChangeBody): readonly string[] {
+  return withoutSettledDataWarnings(change.warnings, change.unit, (unit) =>
+    tryParseUnitFile(wanted.files.get(wanted.units.get(unit)?.hash ?? '')),
+  );
 }
 
 function missingCompanionWarnings(

@@ -126,6 +126,31 @@ class MachineGroups {
 }
 
 /**
+ * Whether a trigger follows a third unit to the machine of what it starts, as with `together: yes`.
+ * systemd refuses to start a trigger that gets there first, so it has to follow both.
+ */
+function mayArriveFirst(
+  project: ProjectUnits,
+  groups: MachineGroups,
+  trigger: string,
+  started: string,
+): boolean {
+  const follows = (follower: string, peer: string): boolean => {
+    const reached = new Set([follower]);
+    for (const unit of reached)
+      for (const next of currentFactsOf(project, unit).machineOf) reached.add(next);
+    return reached.has(peer);
+  };
+  return (
+    currentFactsOf(project, trigger).machineOf.length > 0 &&
+    !currentFactsOf(project, started).isGlobal &&
+    groups.isBeside(started, trigger) &&
+    !follows(trigger, started) &&
+    !follows(started, trigger)
+  );
+}
+
+/**
  * Returns the lines that keep units together with their mounts, slices and targets, by unit.
  *
  * A mount follows its service and never the reverse, because that could take a service away from
@@ -151,7 +176,11 @@ export function impliedDependencyLines(
     add(follower, fleetSection, 'MachineOf', peer);
     groups.join(follower, peer);
   };
-  for (const { kind, of, unit } of all) if (kind === 'started' && isChanged(of)) follow(of, unit);
+  for (const { kind, of, unit } of all) {
+    if (kind !== 'started' || !isChanged(of)) continue;
+    if (mayArriveFirst(project, groups, of, unit)) add(of, fleetSection, 'MachineOf', unit);
+    else follow(of, unit);
+  }
 
   const needs = all.filter(({ kind }) => kind === 'mount' || kind === 'slice');
   const usersOf = groupBy(needs, ({ unit }) => unit);

@@ -270,6 +270,20 @@ test.each<Files>([
   expect(await machinesOf(...Object.keys(files))).toHaveLength(1);
 });
 
+test.each([
+  ['Description=a', true],
+  ['Requires=nightly.timer', false],
+])('under "together", a timer follows its target with %s: %s', async (line, follows) => {
+  await apply({
+    'muster.yaml': 'together: yes',
+    'nightly.target': unit(line),
+    'nightly.timer': `${timer}Unit=nightly.target`,
+  });
+  const { units, files } = await cluster.snapshot();
+  const text = files.get(units.get('nightly.timer')?.hash ?? '');
+  expect(text?.includes('MachineOf=nightly.target')).toBe(follows);
+});
+
 test('Wants= gets a warning only if the folder has the unit, and the two may be apart', async () => {
   const web = { 'web.service': unit('Wants=cache.service network-online.target') + daemon };
   expect(await warnings(web)).toEqual([]);

@@ -9,6 +9,7 @@ import {
   reservedNameProblem,
   UnitFileSyntaxError,
   unknownOptionWarnings,
+  withoutSettledDataWarnings,
 } from '@muster/core';
 import type { CompanionUnit, SystemdFinding } from '@muster/core';
 import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
@@ -58,7 +59,7 @@ export function verifyUnit(name: string, text: string, others: KnownOthers = {})
     });
     const refusals = [...problems, ...misuses].concat(others.podmanRefusal ?? []);
     const ownWarnings = [
-      ...warnings,
+      ...withoutSettledDataWarnings(warnings, name, (unit) => findUnit(unit)?.file ?? null),
       ...companionWarnings(file, name, findUnit),
       ...placementWarnings,
     ].filter((message) => !unknown.has(message) && !systemdRefusals.includes(message));

@@ -101,9 +101,7 @@ export function defineVerifyVerb(
         })),
         ...ofTexts,
       ];
-      for (const warning of ignoredDropInWarnings(found.sources)) terminal.printError(warning);
-      for (const warning of ignoredSubdirectoryWarnings(compose ? [] : found.directories))
-        terminal.printError(warning);
+      for (const warning of compose ? [] : ignoredFileWarnings(found)) terminal.printError(warning);
       if (!hasSystemdAnalyze(environment['PATH'])) {
         terminal.printError(
           "warning: systemd-analyze is missing, so systemd's own options are not checked",
@@ -121,6 +119,13 @@ export function defineVerifyVerb(
       const verdict = options.confined ? 'can be confined' : 'can be submitted';
       printText(`${total} ${verdict}`);
     });
+}
+
+function ignoredFileWarnings(found: ReturnType<typeof findUnitSources>): string[] {
+  return [
+    ...ignoredDropInWarnings(found.sources),
+    ...ignoredSubdirectoryWarnings(found.directories),
+  ];
 }
 
 /** Checks the paths of `Image=build:`, and replaces those lines, because nothing is built here. */
