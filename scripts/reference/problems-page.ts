@@ -96,8 +96,10 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'unit-ended': 'A service that should stay up has exited without an error.',
   'unit-unknown': 'A unit ended while musterd was not running, so its result is unknown.',
   'unit-skipped': 'A unit that was up is now skipped, because a `Condition…=` is not met.',
+  'job-hanging':
+    "A run of a timer's job [has lasted much longer than earlier ones](../../guides/jobs.md#when-a-run-hangs), and the timer has missed about three of its times.",
   'job-failed':
-    "The last run of a started timer's job failed or has an unknown result, and no problem above shows it. A failure counts until a later run has ended.",
+    "The last run of a started timer's job failed or has an unknown result, and no problem above shows it. A failure counts until a later run has ended, or the job is stopped.",
   'unit-pending': `No machine can take a unit, or the unit waits for another one to end. ${fix('a-unit-is-pending')}`,
   'disk-image-mismatch':
     'An [image of `DiskMax=`](../../guides/storage.md#limit-the-disk-space) could not grow, or takes space that no unit reserves any more.',

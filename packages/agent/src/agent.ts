@@ -347,6 +347,7 @@ export class Agent {
     this.#healing.observe(ended, loaded);
     await this.#jobs.record(ended, checkpoints);
     await this.#jobs.recordLost(loaded, checkpoints);
+    await this.#jobs.recordLaterRuns(loaded, checkpoints);
     this.#applier.forgetEnded((unit) => isRunningOrChanging(loaded.get(unit) ?? null));
     if (this.#areFilesDue()) await this.#readFiles();
     await this.#inputs.readMarks(snapshot, checkpoints, systemd);

@@ -107,6 +107,6 @@ test('a run is reported with the result before it, also if it follows at once', 
   await previousAt(1, 'exit-code');
   expect(await previousAt(2, 'running')).toEqual({ at: 1, result: 'exit-code' });
   expect(await previousAt(2, 'running')).toEqual({ at: 1, result: 'exit-code' });
-  expect(await previousAt(3, 'running')).toEqual({ at: 2, result: 'timeout' });
+  expect(await previousAt(3, 'running')).toEqual({ at: 2, result: 'timeout', tookMs: 1 });
   expect(await previousAt(3, 'success')).toBeUndefined();
 });

@@ -339,8 +339,8 @@ export class Applier {
 
   async #requestJob({ job, unit, epoch, resetsFailed, stopsAlone }: UnitTask): Promise<void> {
     const { systemd } = this.#options;
-    if (job === 'stop') return systemd.stop(unit, stopsAlone);
     if (resetsFailed) await systemd.resetFailed(unit);
+    if (job === 'stop') return systemd.stop(unit, stopsAlone);
     if (epoch !== null) await systemd.setEpoch(unit, epoch);
     await (job === 'restart' ? systemd.restart(unit) : systemd.start(unit));
   }

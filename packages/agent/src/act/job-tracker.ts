@@ -1,3 +1,4 @@
+import { skippedStartResult } from '@muster/core';
 import type { JobEnd, LoadedUnit } from '@muster/core';
 import type { JobType } from '../decide/unit-task.ts';
 import type { Applier, ApplierOptions, MutableAgentState, AwaitedJob } from './applier.ts';
@@ -71,6 +72,32 @@ export class JobTracker {
       if (loaded.get(unit)?.job != null || now - since <= lostEndMs) continue;
       if (this.#ended.some((end) => end.unit === unit)) continue;
       await this.#recordEnd({ unit, result: 'done' }, checkpoints);
+    }
+  }
+
+  /**
+   * Forgets the failure of a job once its unit has run again, as the service of a timer does.
+   * `systemctl reset-failed` is no run, and the result of a job with `Once=yes` always stays.
+   */
+  async recordLaterRuns(
+    loaded: ReadonlyMap<string, LoadedUnit>,
+    checkpoints: CheckpointCache,
+  ): Promise<void> {
+    const candidates = [...loaded.values()].filter(({ name, activeState }) => {
+      const checkpoint = checkpoints.get(name);
+      if (checkpoint?.pending !== null || checkpoint.run !== undefined) return false;
+      if ([null, 'done', skippedStartResult].includes(checkpoint.jobResult)) return false;
+      return checkpoint.jobInvocationId === undefined || activeState !== 'failed';
+    });
+    if (candidates.length === 0) return;
+    for (const [unit, { invocationId }] of await this.#options.systemd.runs(candidates)) {
+      const checkpoint = checkpoints.get(unit);
+      if (checkpoint === null) continue;
+      const { jobInvocationId, ...rest } = checkpoint;
+      if (jobInvocationId === undefined)
+        await checkpoints.keep({ ...rest, jobInvocationId: invocationId ?? '' });
+      else if (invocationId !== null && invocationId !== jobInvocationId)
+        await checkpoints.keep({ ...rest, jobResult: 'done' });
     }
   }
 

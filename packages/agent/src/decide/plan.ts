@@ -70,7 +70,7 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     reason: needsWrite && job === null ? 'its unit file is missing or differs' : reason,
     write: needsWrite ? assignment.hash : null,
     reload: loaded !== null && hasNewFile,
-    resetsFailed: starts && !isHealing && loaded !== null,
+    resetsFailed: starts ? !isHealing && loaded !== null : clearsFailure(input, assignment, job),
     job,
     ...(assignment.isPaused === true && isTriggerUnit(unit) ? { stopsAlone: true } : {}),
     ...(assignment.stamp !== undefined && starts ? { stamp: assignment.stamp } : {}),
@@ -81,6 +81,16 @@ function nextStep(input: UnitInput, facts: MachineFacts): UnitTask | null {
     revision: assignment.modRevision,
     ...(starts && needsWrite && facts.fenced.has(unit) ? { wasFenced: true } : {}),
   };
+}
+
+/** A stop that a user has requested clears a failure, except that of a job with `Once=yes`. */
+function clearsFailure(
+  { checkpoint, loaded }: UnitInput,
+  { run, restarts }: Assignment,
+  job: JobType | null,
+): boolean {
+  const isRequested = job === 'stop' && (checkpoint?.restarts ?? restarts) < restarts;
+  return isRequested && loaded?.activeState === 'failed' && run === undefined;
 }
 
 function startsUnit(job: JobType | null): boolean {

@@ -66,7 +66,8 @@ export interface UnitTask {
   readonly reload: boolean;
   /**
    * Resets systemd's start limit before the job (`systemctl reset-failed`). The limit is meant for
-   * automatic restarts, and must not refuse a start that a user requests.
+   * automatic restarts, and must not refuse a start that a user requests. Before a stop, this clears
+   * the unit's failure.
    */
   readonly resetsFailed: boolean;
   readonly job: JobType | null;

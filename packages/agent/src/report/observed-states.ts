@@ -192,7 +192,9 @@ export class UnitStateTracker {
       if (isWaiting && shouldReadRestartCounter(this.#flaps.get(unit), now)) return true;
       if (loaded.activeState === 'activating') return false;
       if (isActive(loaded) && this.#health.hasCheck(input)) return true;
-      const previous = this.#states.get(unit)?.report;
+      const before = this.#states.get(unit);
+      if (before?.input.checkpoint?.jobResult !== input.checkpoint?.jobResult) return true;
+      const previous = before?.report;
       const isSame =
         previous?.activeState === loaded.activeState && previous.subState === loaded.subState;
       if (!isSame || ended.has(unit)) return true;

@@ -71,7 +71,9 @@ export class TimerTriggerTracker {
     // A timer that came due during a run starts the next at once, so only the journal has the result.
     const past = await this.#options.systemd.pastRun(job, null);
     if (past?.result == null) return undefined;
-    return { at: before.run.at, result: past.result, exit: past.exit ?? undefined };
+    const { at } = before.run;
+    const tookMs = Math.max(0, next.run.at - at);
+    return { at, result: past.result, exit: past.exit ?? undefined, tookMs };
   }
 
   #isCurrent(known: Known, input: UnitInput, job: UnitInput | undefined): boolean {

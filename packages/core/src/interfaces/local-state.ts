@@ -157,6 +157,11 @@ export interface UnitCheckpoint {
   /** How the last job ended, see `JobEnd`. Null if there was none, or it has not ended yet. */
   readonly jobResult: string | null;
   /**
+   * The unit's invocation id after a job that did not succeed, or '' if it had none. Another id
+   * shows that the unit has run since. Plans need not copy it.
+   */
+  readonly jobInvocationId?: string;
+  /**
    * The `EtcdIdentityRecord.acceptedAt` of the etcd that issued the assignment. Another value
    * means that the unit predates a restore. Absent if the machine keeps no units. Plans need not
    * copy it.

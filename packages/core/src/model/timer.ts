@@ -8,6 +8,8 @@ export interface TimerJobRun {
   /** systemd's `Result`, or `running`, `dependency`, `condition` or `unknown`. */
   readonly result: string;
   readonly exit?: ProcessExit | undefined;
+  /** Absent while the run lasts, and with an older musterd. */
+  readonly tookMs?: number | undefined;
 }
 
 /** A snapshot of a unit's data. */
@@ -59,11 +61,15 @@ export interface TimerHistory extends Pick<TimerState, 'stamp' | 'last' | 'snaps
    * `run` is `running` or `unknown`, and the latest finished run has failed.
    */
   readonly lastFailure?: LocatedJobRun | undefined;
+  /** The longest of the recent successful runs. */
+  readonly longestRun?: TimerJobRun | undefined;
 }
 
 type LocatedJobRun = TimerJobRun & {
   readonly machine: string;
   readonly bootId: string;
+  /** The job's `Unit.restarts` when the run was first seen. A later stop changes that counter. */
+  readonly restarts?: number | undefined;
 };
 
 /** The record `timer/<unit>`, kept until the unit is destroyed. Global timers have none. */

@@ -24,6 +24,7 @@ import { findExpiringMachineCerts, findExpiringTokens } from './expiry-problems.
 import { findLostBundles, findUnderReplicatedBundles } from './file-problems.ts';
 import { markConsequences } from './consequences.ts';
 import type { ClusterProblem, ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
+import { findHangingTimerJobs } from './hanging-jobs.ts';
 import { findOldDatabases, findOtherRebooters } from './host-problems.ts';
 import {
   findAbsentMachines,
@@ -163,6 +164,7 @@ const finders = {
   'unit-ended': conditionProblemFinder('ended'),
   'unit-unknown': conditionProblemFinder('unknown'),
   'unit-skipped': findNewlySkippedUnits,
+  'job-hanging': findHangingTimerJobs,
   'job-failed': findFailedTimerJobs,
   'unit-pending': findUnplacedUnits,
   'instances-missing': findMissingInstances,

@@ -23,7 +23,7 @@ import { cannotExecuteProgram, missingProgramOf } from './missing-program.ts';
 import { explainedBackupJobs } from './data-backup-problems.ts';
 import { failedRestoreAdvice } from './data-operation-problems.ts';
 import { countServing, isWantedService, serviceOf } from './service-impact.ts';
-import { decisiveTimerRuns } from '../unit-facts/timer-history.ts';
+import { decisiveTimerRuns, wasStoppedSince } from '../unit-facts/timer-history.ts';
 
 /** The verb in the title of each condition's finding. */
 const verbs = {
@@ -129,7 +129,9 @@ function programRemedy(snapshot: ClusterSnapshot, state: UnitState): string {
   const check = `Check that ${program} is installed and executable there`;
   // The job of a timer has to stay loaded.
   const isLaunched = snapshot.units.get(state.unit)?.desiredState === 'launched';
-  return isLaunched ? `${check}, then: musterctl start ${state.unit}` : `${check}.`;
+  // `start` does not repeat a job with `Once=yes`.
+  const verb = unitFactsIn(snapshot, state.unit, state.hash).isOnce ? 'restart' : 'start';
+  return isLaunched ? `${check}, then: musterctl ${verb} ${state.unit}` : `${check}.`;
 }
 
 function failureKind(copy: CopyStateWithCondition): string {
@@ -200,6 +202,7 @@ export const findFailedTimerJobs: ProblemFinder = ({ snapshot, copies, now }) =>
     if (unit?.desiredState !== 'launched' || run === undefined) return [];
     const { triggered, isDelay } = unitFactsIn(snapshot, timer, unit.hash);
     const job = triggered ?? timer;
+    if (wasStoppedSince(snapshot.units.get(job), run)) return [];
     // A timer that only delays a start fires again on the next machine, so no run is lost.
     return shown.has(job) || (isDelay && run.result === 'unknown') ? [] : [{ ...run, job }];
   });

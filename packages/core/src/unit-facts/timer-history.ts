@@ -1,6 +1,7 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { hasTimerRunFailed, maxTimerSkewMs } from '../model/timer.ts';
-import type { TimerHistory } from '../model/timer.ts';
+import type { TimerHistory, TimerJobRun } from '../model/timer.ts';
+import type { Unit } from '../model/unit.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import { unitFactsIn } from './unit-facts.ts';
 
@@ -34,11 +35,23 @@ export function mergeTimerHistory(
   };
   const [stamp, last] = [latest('stamp'), latest('last')];
   const isLost = hasLostItsData(snapshot, name, before?.run);
-  const run = latestRun(isLost ? undefined : before?.run, states, limit);
+  const job = snapshot.units.get(unitFactsIn(snapshot, name, unit.hash).triggered ?? '');
+  const withRestarts = (seen: Run): Run => {
+    if (seen === undefined || job === undefined) return seen;
+    const earlier = [before?.run, before?.lastFailure].find((each) => each?.at === seen.at);
+    return { ...seen, restarts: earlier?.restarts ?? job.restarts };
+  };
+  const run = withRestarts(latestRun(isLost ? undefined : before?.run, states, limit));
   if ((stamp ?? last ?? run) === undefined) return null;
-  const isGoodBackup = run?.result === 'success' && name.endsWith('-backup.timer');
+  // After a stop, systemd shows a failed run as a success.
+  const isGoodBackup =
+    run?.result === 'success' && name.endsWith('-backup.timer') && !wasStoppedSince(job, run);
   const lastSuccess = isGoodBackup ? run.at : before?.lastSuccess;
-  const lastFailure = isUnfinished(run) ? lastFailureOf(before, states, limit) : undefined;
+  const lastFailure = isUnfinished(run)
+    ? withRestarts(lastFailureOf(before, states, limit))
+    : undefined;
+  const reported = states.flatMap(({ timer }) => [timer?.previous, timer?.run]);
+  const longestRun = longestRunOf(before?.longestRun, reported);
   const [snapshots] = [before?.snapshots, ...states.map(({ timer }) => timer?.snapshots)]
     .flatMap((each) => (each === undefined || each.listedAt > limit ? [] : each))
     .sort((a, b) => b.listedAt - a.listedAt);
@@ -48,12 +61,35 @@ export function mergeTimerHistory(
     last,
     run,
     ...(lastFailure && { lastFailure }),
+    ...(longestRun && { longestRun }),
     ...(lastSuccess !== undefined && { lastSuccess }),
     ...(snapshots && { snapshots }),
   };
 }
 
 type Run = TimerHistory['run'];
+
+/** Whether someone has stopped the job since this run began, which clears its failure. */
+export function wasStoppedSince(job: Unit | undefined, { restarts }: NonNullable<Run>): boolean {
+  return job?.desiredState === 'loaded' && restarts !== undefined && restarts !== job.restarts;
+}
+
+/** This covers a job that has more to do once a month. */
+const longestRunKeptMs = 35 * 86_400_000;
+
+/** Returns the longest successful run. A much later one replaces it even if it is shorter. */
+export function longestRunOf(
+  known: TimerJobRun | undefined,
+  reported: readonly (TimerJobRun | undefined)[],
+): TimerJobRun | undefined {
+  let longest = known;
+  for (const run of reported) {
+    if (run?.result !== 'success' || run.tookMs === undefined) continue;
+    const isOutdated = longest === undefined || run.at - longest.at > longestRunKeptMs;
+    if (isOutdated || run.tookMs > (longest?.tookMs ?? 0)) longest = run;
+  }
+  return longest;
+}
 
 /**
  * Whether a sticky job has got a new pin after the machine of this successful run has gone. The job

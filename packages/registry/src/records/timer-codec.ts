@@ -13,6 +13,14 @@ const runFields: field.FieldReaderTable<TimerJobRun> = {
   at: field.count,
   result: field.text,
   exit: field.optional(field.objectWith(parseProcessExit)),
+  tookMs: field.optional(field.count),
+};
+
+const locatedRunFields = {
+  ...runFields,
+  machine: field.text,
+  bootId: field.text,
+  restarts: field.optional(field.count),
 };
 
 const snapshotFields = { id: field.text, at: field.count };
@@ -29,10 +37,9 @@ export const { encode: encodeTimer, parse: parseTimer } = singletonCodec<TimerRe
   stamp: field.optional(field.count),
   last: field.optional(field.count),
   lastSuccess: field.optional(field.count),
-  run: field.optional(field.object({ ...runFields, machine: field.text, bootId: field.text })),
-  lastFailure: field.optional(
-    field.object({ ...runFields, machine: field.text, bootId: field.text }),
-  ),
+  run: field.optional(field.object(locatedRunFields)),
+  lastFailure: field.optional(field.object(locatedRunFields)),
+  longestRun: field.optional(field.object(runFields)),
   snapshots,
 });
 

@@ -1,3 +1,4 @@
+import { mergeTimerHistory } from '@muster/core';
 import type { TimerRecord, TimerState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
@@ -146,4 +147,22 @@ test('a failure counts during the next run, until a later run is known to have s
   expect(stored()?.lastFailure).toMatchObject({ at: 5, result: 'timeout' });
   await report({ ...fired(7, 'running'), previous: fired(6).run });
   expect(stored()?.lastFailure).toBeUndefined();
+});
+
+test('a backup that was stopped does not count as good, although systemd shows a success', () => {
+  const [job, timer] = ['db-backup.service', 'db-backup.timer'];
+  const cluster = new PlannedCluster().machine('m1').file(timer, file);
+  cluster.file(job, '[Service]\nType=oneshot\nExecStart=/bin/backup\n');
+  cluster.settle();
+  cluster.state(timer, 'm1', 'active', { timer: fired(5, 'running') });
+  const running = mergeTimerHistory(cluster.snapshot(), timer, 9) ?? undefined;
+  cluster.state(timer, 'm1', 'active', { timer: fired(5) });
+  const snapshot = cluster.snapshot();
+  const lastSuccessAfter = (stops: number) => {
+    const units = new Map(snapshot.units);
+    const unit = units.get(job);
+    if (unit) units.set(job, { ...unit, desiredState: 'loaded', restarts: unit.restarts + stops });
+    return mergeTimerHistory({ ...snapshot, units }, timer, 9, running)?.lastSuccess;
+  };
+  expect([lastSuccessAfter(0), lastSuccessAfter(1)]).toEqual([5, undefined]);
 });

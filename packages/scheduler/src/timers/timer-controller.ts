@@ -51,7 +51,9 @@ export class TimerController {
       if (record === null) this.#histories.delete(unit);
       else this.#histories.set(unit, record);
       const isSame =
-        stored?.incarnation === record?.incarnation && sameTimer(stored, record ?? undefined);
+        stored?.incarnation === record?.incarnation &&
+        stored?.run?.restarts === record?.run?.restarts &&
+        sameTimer(stored, record ?? undefined);
       if (isSame || snapshot.corrupt.some(({ key }) => key.endsWith(`/timer/${unit}`))) {
         // Keep checking a timer whose stamp is in the future: it becomes valid without any event.
         const isAhead = [...(snapshot.states.get(unit)?.values() ?? [])].some(

@@ -115,7 +115,7 @@ export function parseCheckpoint(text: string): ParseResult<UnitCheckpoint> {
     answers: f.count('answers'),
     incarnation: f.count('incarnation'),
     hash: f.text('hash'),
-    ...f.optionalTexts('runsWith', 'restartOf'),
+    ...f.optionalTexts('runsWith', 'restartOf', 'jobInvocationId'),
     desiredState: f.oneOf('desiredState', ['loaded', 'launched']),
     restarts: f.count('restarts'),
     ...f.optionalCounts('starts', 'stay', 'run', 'credentialRevision', 'providedRevision'),

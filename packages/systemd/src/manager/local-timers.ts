@@ -122,7 +122,8 @@ export class LocalTimers implements SystemdTimers {
     }
     const read = (from: string, property: string) => this.#calls.property(job, from, property);
     const { result, exit } = await readInvocationResult(job, read);
-    return { at, result: result ?? 'success', exit: exit ?? undefined };
+    const tookMs = ended < at ? undefined : ended - at;
+    return { at, result: result ?? 'success', exit: exit ?? undefined, tookMs };
   }
 
   /** Syncs a timer's stamp file. systemd does not, so a power cut could repeat the last run. */

@@ -28,3 +28,9 @@ test.each([
 ])('%s is a typo of %s', (word, verb) => {
   expect(suggestionFor(word)).toBe(verb);
 });
+
+test('reset-failed names the verb that clears a failure', () => {
+  expect(unknownVerbError(program, 'reset-failed').message).toContain(
+    'stop UNIT" clears a failure',
+  );
+});

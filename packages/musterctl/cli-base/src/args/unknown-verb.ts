@@ -10,11 +10,16 @@ const readingVerbs: ReadonlySet<string> = new Set(
   ).split(' '),
 );
 
+const resetFailedHint =
+  '"musterctl stop UNIT" clears a failure, and "start" tries again. A job with Once=yes needs "restart".';
+
 /**
  * Returns the error for a word that is no verb of the command. A verb that changes something is
  * suggested only for an evident typo, because `upload` is as close to `unload` as `unlod` is.
  */
 export function unknownVerbError(command: Command, word: string): UsageError {
+  if (word === 'reset-failed' && command.parent === null)
+    return new UsageError(`unknown command '${word}'\n(${resetFailedHint})`);
   const verbs = command.commands.filter((verb) => !verb.name().startsWith('_'));
   const names = verbs.map((verb) => verb.name());
   const harmless = verbs.filter(isHarmless).map((verb) => verb.name());
