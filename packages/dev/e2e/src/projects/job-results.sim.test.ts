@@ -1,4 +1,5 @@
 import { findClusterProblems } from '@muster/control/problems/find-problems';
+import { clusterProblemsOf } from '@muster/core';
 import type { TimerJobRun } from '@muster/core';
 import { createExplainer } from '@muster/scheduler';
 import { ProjectCluster, service } from './project-cluster.ts';
@@ -33,9 +34,9 @@ async function problems(laterMs = 0) {
 
 const codes = async (laterMs = 0) => (await problems(laterMs)).map(({ code }) => code);
 
-async function addTimer(file = oneshot()): Promise<void> {
+async function addTimer(file = oneshot(), when = 'OnCalendar=minutely'): Promise<void> {
   await cluster.write(job, file, 'loaded');
-  await cluster.write('job.timer', `[Timer]\nOnCalendar=minutely\n[X-Fleet]\nMachineOf=${job}\n`);
+  await cluster.write('job.timer', `[Timer]\n${when}\n[X-Fleet]\nMachineOf=${job}\n`);
 }
 
 async function beginRun(exitCode: number, tookMs: number): Promise<void> {
@@ -177,3 +178,32 @@ test.each([oneshot('TimeoutStartSec=2h'), '[Service]\nExecStart=/bin/serve\n'])(
     expect(await codes(2_000 * minuteMs)).toEqual([]);
   },
 );
+
+test('a timer that counts from the last run has to miss three times as well', async () => {
+  await addTimer(oneshot(), 'OnBootSec=1\nOnUnitActiveSec=1h');
+  await runJob(0);
+  await hang();
+  expect([await codes(179 * minuteMs), await codes(181 * minuteMs)]).toEqual([[], ['job-hanging']]);
+});
+
+test('a sync without a time limit gets two hours to build', async () => {
+  await addTimer();
+  await runJob(0);
+  await hang();
+  const source = { url: '', ref: 'main', commit: '', unit: job, timers: ['job.timer'] };
+  const followed = [{ ...source, project: 'shop', deployed: null, resets: false, hasPrune: true }];
+  const none = { copies: [], pending: [], absent: [], stuckRollouts: [], stuckRollingUpdates: [] };
+  const evidence = { ...none, followed, snapshot: await cluster.snapshot(), silentSince: null };
+  const after = (minutes: number) =>
+    clusterProblemsOf({ ...evidence, now: cluster.clock.now() + minutes * minuteMs });
+  expect([after(119), after(121)]).toMatchObject([[], [{ code: 'job-hanging' }]]);
+});
+
+test('a job that is destroyed and submitted again has no failure', async () => {
+  await failRestart();
+  await cluster.destroy(job);
+  await cluster.clock.advance(10_000);
+  await cluster.write(job, oneshot(), 'loaded');
+  await cluster.clock.advance(10_000);
+  expect(await codes()).toEqual([]);
+});
