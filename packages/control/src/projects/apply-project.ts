@@ -49,6 +49,7 @@ import { draftRevision } from './draft.ts';
 import type { RevisionDraft } from './draft.ts';
 import { withImpliedWarnings } from './implied-warnings.ts';
 import { withLeftDataWarnings } from './left-data-warnings.ts';
+import { neededBySecretRefusals } from './needed-units.ts';
 import { hasUnitsOf, wasRevisionUndone } from './next-revision.ts';
 import { forecastRollout, plannedMachineByUnit, plannedPlacementOf } from './placements.ts';
 import type { RolloutForecast } from './placements.ts';
@@ -163,9 +164,10 @@ export async function planProject(
 }
 
 async function inspectSecrets(units: UnitRegistry, draft: RevisionDraft) {
+  const needed = await neededBySecretRefusals(units, draft);
   const files = await checkEnvironmentFilesOfRevision(units, draft, { isDryRun: true });
   const variables = await variableWarningsOfRevision(units, draft);
-  return { warnings: [files.warnings, variables], refusals: files.refusals };
+  return { warnings: [files.warnings, variables], refusals: [...needed, ...files.refusals] };
 }
 
 function withStoredFiles({ request: { units = [] }, wanted }: RevisionDraft): ProjectApplyRequest {
@@ -207,7 +209,9 @@ export async function applyProject(
     const isPlanned = last !== undefined && last.id === asked.plan;
     const forecast = isPlanned ? last.forecast : forecastRollout(writer.explainer, planned);
     assertAllowed(planned, forecast);
-    const { refusals } = await checkEnvironmentFilesOfRevision(units, planned, { isDryRun: false });
+    const needed = await neededBySecretRefusals(units, planned);
+    const checked = await checkEnvironmentFilesOfRevision(units, planned, { isDryRun: false });
+    const refusals = [...needed, ...checked.refusals];
     if (refusals.length > 0) throw new RequestError('refused', refusals.join('\n'));
     // A revision that is completed during a merge changes which earlier versions are wanted.
     const missing = planned.wanted.assetMerges.filter((each) => !merged?.has(assetMergeKey(each)));

@@ -24,7 +24,9 @@ import { destroyedDataWarning, stickyRemovedWarnings } from '../units/sticky-fil
 import { unmatchedMachineOfWarnings } from '../units/unmatched-peers.ts';
 import type { RevisionDraft } from './draft.ts';
 import { leftDataWarnings } from './left-data-warnings.ts';
+import { forceAdvice } from './needed-units.ts';
 import { sharedDataDirWarner } from './shared-data.ts';
+import { describeUnitChanges } from './unit-changes.ts';
 
 /** Returns a function that adds to a change's warnings those about data, routes and failover. */
 export function planWarningFinder(
@@ -140,6 +142,24 @@ function deletedVolumeWarnings({ snapshot }: RevisionDraft, change: PlannedUnitC
   const paths = new Set(copies.flatMap((state) => unkeptVolumesOf(snapshot, state)));
   const remedy = 'which no mount covers: copy them out first (podman cp)';
   return [...paths].map((path) => `its stop deletes the data in ${path}, ${remedy}`);
+}
+
+/**
+ * Refuses a commit that would delete data of a sticky container, because nobody reads a sync's
+ * warning in time. Other containers lose such data at any move, and are stopped by each deploy.
+ */
+export function deletedVolumeRefusals(draft: RevisionDraft): string[] {
+  const { snapshot, request, next } = draft;
+  if (request.sync === undefined || request.force === true || !next.isNeeded) return [];
+  return describeUnitChanges(draft)
+    .filter(
+      ({ unit, from, to, isRestarted }) => snapshot.pins.has(unit) && (isRestarted || from !== to),
+    )
+    .flatMap((change) =>
+      deletedVolumeWarnings(draft, change).map(
+        (warning) => `${change.unit}: ${warning}. ${forceAdvice(draft)}`,
+      ),
+    );
 }
 
 /** Returns a function that says what becomes of a unit's secrets and runs when its project ends. */

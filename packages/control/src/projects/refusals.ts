@@ -30,9 +30,11 @@ import type { RevisionDraft } from './draft.ts';
 import { droppedLayerRefusals } from './dropped-layers.ts';
 import { manualJobRefusals } from './implied-warnings.ts';
 import { scatteredDataRefusals } from './keep-together.ts';
+import { neededByDependencyRefusals } from './needed-units.ts';
 import { isClaimedByProject, isSurplusReplica } from './next-revision.ts';
 import { olderImageRefusals } from './older-images.ts';
 import type { RolloutForecast } from './placements.ts';
+import { deletedVolumeRefusals } from './plan-warnings.ts';
 import { unitFilesOfRevision } from './wanted-units.ts';
 
 /** This many units may always be pruned, even if they are most of a small project. */
@@ -52,6 +54,8 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(foreignUnits(draft), (each) => each),
     ...firstFewSentences(newTypos(draft), (each) => each),
     ...manualJobRefusals(draft),
+    ...neededByDependencyRefusals(draft),
+    ...firstFewSentences(deletedVolumeRefusals(draft), (each) => each),
     ...firstFewSentences(olderImageRefusals(draft), (each) => each),
     ...firstFewSentences(droppedLayerRefusals(draft), (each) => each),
     ...(draft.request.force === true
@@ -76,6 +80,7 @@ export function refusalsWithoutValues(draft: RevisionDraft, { first }: RolloutFo
     ...foreignUnits(draft),
     ...newTypos(draft),
     ...manualJobRefusals(draft),
+    ...neededByDependencyRefusals(draft),
     ...decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals,
     ignoredFile(draft),
     tooMany(draft, first),

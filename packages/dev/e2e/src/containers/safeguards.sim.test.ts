@@ -123,6 +123,12 @@ describe('status reports', () => {
       expect((await cluster.plan(request)).changes[0]?.warnings).toContainEqual(
         has('its stop deletes the data in /var/db'),
       );
+    const commit = {
+      units: [unit('db', 'User=1', 'Sticky=yes')],
+      sync: { hash: 'a', before: null },
+    };
+    await expect(cluster.begin(commit)).rejects.toThrow(/deletes the data.*--force/);
+    expect((await cluster.plan({ ...commit, force: true })).refusals).toEqual([]);
     await cluster.apply({ units: [unit('db', '', 'Sticky=no')] });
     expect(await problems()).toEqual([]);
   });
