@@ -105,7 +105,8 @@ dump() {
 }
 
 # Copies a dump from standard input, with the changes that it needs to load. Rows and quoted text
-# are never changed. With a role as its argument, it makes that the owner of everything.
+# are never changed. For an import, its arguments are the role that is to own everything, and the
+# installed extensions. It then names what it leaves out on standard error.
 #
 # A dump loads with an empty search_path, so a function that names another one without its schema
 # fails in a generated column or an index. Since version 17, CREATE INDEX even ignores the session's
@@ -115,11 +116,14 @@ adapt_dump() {
   perl /dev/fd/3 "$@" 3<<'PERL'
 use strict;
 $SIG{PIPE} = 'DEFAULT';
-my ($owner) = @ARGV;
+my ($owner, $installed) = @ARGV;
 my $last_comment = $owner ? 'database dump complete' : 'database cluster dump complete';
 my $name = qr/("[^"]*")+|\w+/;
 my ($statement, $quote, $is_complete, $has_tables, $has_paths) = ('', '');
-my @postponed;
+my (@postponed, %left_out, %grantees);
+
+# Providers add these extensions on their own. Any other missing extension fails the import.
+my $of_provider = qr/aws_\w+|rds_\w+|neon\w*|supabase_vault|pgsodium|pg_graphql|pg_net|pgjwt/;
 
 my $set_paths = q{DO $$ DECLARE each record; others text; BEGIN
   others = concat_ws(', ',
@@ -151,12 +155,30 @@ sub finish_database {
   $has_tables = $has_paths = 0;
 }
 
+# Returns a name for the object in $_ if a provider has added it, or only a superuser can own it.
+sub unwanted_object {
+  return "the \L$1\E $2" if /^(?:CREATE|ALTER|COMMENT ON) (EVENT TRIGGER|SUBSCRIPTION) ($name)/;
+  return "the publication $1" if /^CREATE PUBLICATION ($name) FOR ALL TABLES/;
+  return "the publication $1" if /^COMMENT ON PUBLICATION ($name)/ && $left_out{"the publication $1"};
+  return "the schemas of the publication $1" if /^ALTER PUBLICATION ($name) ADD TABLES IN SCHEMA/;
+  if (my ($extension) = /^CREATE EXTENSION IF NOT EXISTS "?($of_provider)"? /) {
+    return "the extension $extension" if $installed !~ /^$extension$/m;
+  }
+  # Supabase keeps the key of these rows, so they could not be read here.
+  if (my ($schema) = /^(?:COPY |INSERT INTO |CREATE VIEW |SELECT pg_catalog.setval\(')"?(vault|pgsodium)"?\./) {
+    my $extension = $schema eq 'vault' ? 'supabase_vault' : $schema;
+    return "the encrypted data in the schema $schema" if $left_out{"the extension $extension"};
+  }
+  return '';
+}
+
 # Returns what an import runs in place of the statement in $_.
 sub for_import {
   die "The dump must have one database: use pg_dump without --create, and not pg_dumpall.\n"
     if /^(CREATE (DATABASE|ROLE) |\\connect )/;
 
   # The roles of the other server do not exist here.
+  $grantees{$1} = 1 if /^GRANT .* TO (?!PUBLIC\b)($name)( WITH GRANT OPTION)?;\s*\z/s;
   return '' if /^(GRANT|REVOKE|ALTER DEFAULT PRIVILEGES|SET SESSION AUTHORIZATION) /;
   return '' if /^ALTER .* OWNER TO $name;\s*\z/s;
   # The new database has nothing to drop, and an extension brings its own comment.
@@ -167,6 +189,8 @@ sub for_import {
   # Older versions do not know these.
   return '' if /^(SET transaction_timeout |\\(un)?restrict |SELECT \* FROM pg_catalog.pg_restore_)/;
 
+  # Heroku's dumps can lack the schema of their extensions.
+  print "CREATE SCHEMA IF NOT EXISTS heroku_ext;\n" if /^CREATE EXTENSION .* SCHEMA "?heroku_ext"?;/;
   # The application owns those extensions that it may create itself.
   return "DO \$extension\$ BEGIN $_ EXCEPTION WHEN insufficient_privilege THEN "
     . as_superuser($_) . "END \$extension\$;\n" if /^CREATE EXTENSION /;
@@ -194,6 +218,12 @@ sub copy_rows {
   }
 }
 
+sub skip_rows {
+  while (my $row = <STDIN>) {
+    return if $row =~ /^\\\.\r?$/;
+  }
+}
+
 print qq{SET ROLE "$owner";\n} if $owner;
 while (<STDIN>) {
   # Windows and "docker exec -t" change all line ends, even those in quoted text.
@@ -217,8 +247,15 @@ while (<STDIN>) {
     $has_tables = $has_paths = 1;
   }
 
-  if (/^COPY .* FROM stdin;\s*\z/s) {
+  my $has_rows = /^COPY .* FROM stdin;\s*\z/s;
+  if (my $object = $owner && unwanted_object()) {
+    $left_out{$object} = 1;
+    skip_rows() if $has_rows;
+  } elsif ($has_rows) {
     copy_rows();
+  } elsif (/^ALTER TABLE .* ENABLE ROW LEVEL SECURITY;\s*\z/s) {
+    # Materialized views are filled last, by their owner, whom forced policies would stop.
+    push @postponed, $_;
   } elsif ($owner) {
     print for_import();
   } elsif (/^ALTER EVENT TRIGGER $name ENABLE (ALWAYS|REPLICA);/) {
@@ -234,6 +271,9 @@ while (<STDIN>) {
 die "The dump is incomplete: it lacks the line \"-- PostgreSQL $last_comment\".\n"
   unless $is_complete && $statement eq '';
 finish_database();
+warn "Left out: $_\n" for sort keys %left_out;
+warn 'Left out: the grants to ', join(', ', sort keys %grantees), ". The role $owner may read and change all tables.\n"
+  if %grantees;
 PERL
 }
 
@@ -319,6 +359,45 @@ print_as_sql() {
   fi
 }
 
+# Makes up for the owners, grants and settings that an import leaves out, and prints what it did.
+finish_incoming() {
+  query -d "$INCOMING" -v app="$PGUSER" -v incoming="$INCOMING" <<'SQL'
+-- Policies apply to the owner of a table only if they are forced.
+CREATE TEMP TABLE secured AS SELECT oid::regclass AS name, relforcerowsecurity AS was_forced
+  FROM pg_class WHERE relrowsecurity AND pg_get_userbyid(relowner) = :'app';
+SELECT format('ALTER TABLE %s FORCE ROW LEVEL SECURITY', name) FROM secured \gexec
+SELECT format('Row-level security is now forced on %s, because %s owns them and would bypass their policies. '
+  'If it should see all rows, as their former owner did, run: ALTER TABLE ... NO FORCE ROW LEVEL SECURITY',
+  string_agg(name::text, ', ' ORDER BY name::text), :'app') FROM secured WHERE NOT was_forced HAVING count(*) > 0;
+SELECT format('Warning: %1$s sees no rows in %2$s, because no policy lets it read them. '
+  'If it had the role that a policy names, run: admin -c ''GRANT ... TO "%1$s"''',
+  :'app', string_agg(name::text, ', ' ORDER BY name::text)) FROM secured
+  WHERE NOT EXISTS (SELECT FROM pg_policy, unnest(polroles) AS role
+    WHERE polrelid = name AND polpermissive AND polcmd IN ('r', '*')
+    AND CASE role WHEN 0 THEN true ELSE pg_has_role(:'app', role, 'USAGE') END)
+  HAVING count(*) > 0;
+SELECT format('These views now get only the rows that the policies allow: %s',
+  string_agg(DISTINCT ev_class::regclass::text, ', '))
+  FROM pg_rewrite JOIN pg_depend ON classid = 'pg_rewrite'::regclass AND objid = pg_rewrite.oid
+  JOIN secured ON refclassid = 'pg_class'::regclass AND refobjid = name
+  WHERE ev_type = '1' AND NOT was_forced HAVING count(*) > 0;
+
+-- Without the dump's REVOKE, every role could use these functions to act as the application.
+CREATE TEMP TABLE definers AS SELECT oid::regprocedure AS name
+  FROM pg_proc WHERE prosecdef AND pg_get_userbyid(proowner) = :'app';
+SELECT format('REVOKE ALL ON ROUTINE %s FROM PUBLIC', name) FROM definers \gexec
+SELECT format('These SECURITY DEFINER functions now have the rights and policies of %s, and no other role may call them: %s',
+  :'app', string_agg(name::text, ', ' ORDER BY name::text)) FROM definers HAVING count(*) > 0;
+
+-- Heroku and Supabase have these schemas in the search_path of their databases.
+CREATE TEMP TABLE path AS SELECT '"$user", public, ' || string_agg(DISTINCT nspname, ', ') AS schemas
+  FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace
+  WHERE nspname IN ('heroku_ext', 'extensions') HAVING count(*) > 0;
+SELECT format('ALTER DATABASE %I SET search_path = %s', :'incoming', schemas) FROM path \gexec
+SELECT format('The search_path is %s, so that the extensions are found.', schemas) FROM path;
+SQL
+}
+
 # The first rename keeps new sessions out, and waits five seconds for the others to end.
 switch_to_incoming() {
   local former=$1 oid renames
@@ -338,7 +417,7 @@ discard_incoming() {
 }
 
 import() {
-  local start tables former
+  local start tables extensions notes former
   [[ ! -t 0 && $* =~ ^(--replace)?$ ]] || fail 'usage: import [--replace] <DUMP'
   LC_ALL=C read -r -N 5 start || true
   [[ $start == PGDMP || $start == --* || $start == $'\xEF\xBB\xBF--' ]] ||
@@ -355,12 +434,14 @@ import() {
   discard_incoming
   trap discard_incoming EXIT
   query -c "CREATE DATABASE $INCOMING OWNER \"$PGUSER\" TEMPLATE template0"
-  print_as_sql "$start" | adapt_dump "$PGUSER" | query -d "$INCOMING" >/dev/null ||
+  extensions=$(query -c 'SELECT name FROM pg_available_extensions')
+  notes=$(print_as_sql "$start" | adapt_dump "$PGUSER" "$extensions" | query -d "$INCOMING" >/dev/null && finish_incoming) ||
     fail 'The import has failed, and the database is unchanged.'
 
   former=${PGDATABASE::36}_before_$(date -u +%Y%m%d_%H%M%S_%3N)
   switch_to_incoming "$former"
   echo "The dump is imported. The former database stays until you run: admin -c 'DROP DATABASE \"$former\"'"
+  [[ -z $notes ]] || echo "$notes"
 }
 
 wait_for_login() {

@@ -47,8 +47,12 @@ async function start(name: string): Promise<void> {
 }
 
 function pgDump(...options: string[]): Buffer {
+  return pgDumpOf('app', ...options);
+}
+
+function pgDumpOf(database: string, ...options: string[]): Buffer {
   const login = ['-h', join(top, 'source/data'), '-p', '30999', '-U', 'postgres'];
-  return execFileSync('pg_dump', [...login, ...options, 'app']);
+  return execFileSync('pg_dump', [...login, ...options, database]);
 }
 
 /** Runs the check on a disk whose free bytes are first the one number and then the other. */
@@ -227,5 +231,92 @@ describe('import', () => {
     expect(replace(dump())).toEqual({ status: 1, output: expect.stringContaining(message) });
     expect(databases()).toBe(before);
     expect(sql('target', contents)).toBe(expected);
+  });
+});
+
+describe('import from a provider', () => {
+  const hosted = `CREATE DATABASE hosted;
+\\connect hosted
+SET client_min_messages = error;
+CREATE ROLE web;
+CREATE TABLE invoices AS SELECT generate_series(1, 3) AS tenant;
+CREATE TABLE audit AS SELECT 1 AS entry;
+CREATE VIEW totals AS SELECT count(*) FROM invoices;
+CREATE MATERIALIZED VIEW report AS SELECT count(*) FROM invoices;
+ALTER TABLE invoices ENABLE ROW LEVEL SECURITY;
+ALTER TABLE audit ENABLE ROW LEVEL SECURITY;
+CREATE POLICY own ON invoices USING (tenant = current_setting('app.tenant')::int);
+GRANT SELECT ON invoices TO web;
+ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO web WITH GRANT OPTION;
+CREATE FUNCTION purge() RETURNS void LANGUAGE sql SECURITY DEFINER AS 'DELETE FROM audit';
+REVOKE ALL ON FUNCTION purge FROM PUBLIC;
+CREATE SCHEMA heroku_ext;
+CREATE EXTENSION unaccent SCHEMA heroku_ext;
+CREATE PUBLICATION everything FOR ALL TABLES;
+COMMENT ON PUBLICATION everything IS 'for a replica';
+CREATE PUBLICATION chosen FOR TABLE audit, TABLES IN SCHEMA heroku_ext;
+CREATE SUBSCRIPTION feed CONNECTION 'dbname=none' PUBLICATION news WITH (connect = false);
+CREATE SCHEMA _heroku;
+CREATE FUNCTION _heroku.validate() RETURNS event_trigger LANGUAGE plpgsql AS 'BEGIN END';
+CREATE EVENT TRIGGER validate_extension ON ddl_command_end EXECUTE FUNCTION _heroku.validate();
+ALTER EVENT TRIGGER validate_extension ENABLE ALWAYS;
+COMMENT ON EVENT TRIGGER validate_extension IS 'of the provider';`;
+  const replace = (dump: string | Uint8Array) => run('target', ['import', '--replace'], dump);
+  const asTenant = `SET ROLE app; SET app.tenant = 1;
+SELECT count(*), (TABLE totals), (TABLE report), unaccent('ë') FROM invoices`;
+
+  beforeAll(() => {
+    const problems = sql('source', hosted);
+    if (problems !== '') throw new Error(problems);
+  });
+
+  test.each(['plain', 'custom'])('keeps the policies of a %s dump, and names changes', (format) => {
+    const { status, output } = replace(pgDumpOf('hosted', `--format=${format}`));
+    expect(output.split('\n').filter((line) => !line.includes('wal_level'))).toEqual([
+      expect.stringMatching(/^The dump is imported/),
+      expect.stringMatching(/^Row-level security is now forced on audit, invoices, /),
+      expect.stringMatching(/^Warning: app sees no rows in audit, because/),
+      expect.stringMatching(/^These views .*: report, totals$/),
+      expect.stringMatching(/^These SECURITY DEFINER functions .*: purge\(\)$/),
+      expect.stringMatching(/^The search_path is "\$user", public, heroku_ext,/),
+      'Left out: the event trigger validate_extension',
+      'Left out: the publication everything',
+      'Left out: the schemas of the publication chosen',
+      'Left out: the subscription feed',
+      expect.stringMatching(/^Left out: the grants to web\./),
+    ]);
+    expect(status).toBe(0);
+    expect(sql('target', asTenant)).toBe('1|1|3|e');
+    expect(sql('target', `SELECT has_function_privilege('public', 'purge()', 'EXECUTE')`)).toBe(
+      'f',
+    );
+  });
+
+  test('a backup with forced policies and a materialized view can be restored', async () => {
+    replace(pgDumpOf('hosted'));
+    run('target', ['dump']);
+    const folder = inFolder('secured').env.STATE_DIRECTORY;
+    fs.writeFileSync(join(folder, 'dump.sql'), fs.readFileSync(join(top, 'target/dump.sql')));
+    expect(run('secured', ['restore'])).toMatchObject({ status: 0 });
+    await start('secured');
+    expect(sql('secured', asTenant)).toBe('1|1|3|e');
+  });
+
+  test("leaves out a provider's extensions, but fails at another one that is missing", () => {
+    const dump = (extension: string) => `--
+CREATE SCHEMA vault;
+CREATE EXTENSION IF NOT EXISTS "${extension}" WITH SCHEMA vault;
+CREATE EXTENSION IF NOT EXISTS unaccent WITH SCHEMA heroku_ext;
+COPY vault.secrets (secret) FROM stdin;
+it's encrypted
+\\.
+CREATE TABLE public.kept ();
+-- PostgreSQL database dump complete
+`;
+    expect(replace(dump('missing'))).toMatchObject({ status: 1 });
+    expect(replace(dump('supabase_vault')).output).toMatch(
+      /imported.*data in the schema vault\nLeft out: the extension supabase_vault$/s,
+    );
+    expect(sql('target', `SELECT count(*), unaccent('ë') FROM kept`)).toBe('0|e');
   });
 });
