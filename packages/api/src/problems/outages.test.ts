@@ -22,6 +22,29 @@ test('a named instance is down although another one of its template is up', asyn
   expect((await problems())[0]?.title).toMatch(/, so the service is down$/);
 });
 
+test('a database that crashes comes before other units, and names its backup', async () => {
+  made.addUnit('db.service', 1, {
+    fleet: 'Sticky=yes\nBackup=daily\n[Service]\nStateDirectory=db',
+  });
+  made.setProject('db.service', 'shop');
+  made.addUnit('db-check.service', 1);
+  made.fail('db-check.service', 1);
+  made.fail('db.service', 1);
+  expect(JSON.stringify(await problems())).not.toContain('data restore');
+
+  await made.api.request('PUT', '/v1/credentials/shop-backup.env', {
+    body: { value: btoa('A=b') },
+  });
+  const [database, check] = await problems();
+  expect(database).toMatchObject({
+    units: ['db.service'],
+    remedy: expect.stringMatching(
+      /^Correct .*\nOnly if .* damaged.*loses.*data restore db.service/,
+    ),
+  });
+  expect(check?.units).toEqual(['db-check.service']);
+});
+
 describe('one cause is one problem', () => {
   test('a dead machine explains the service that needs its database, and no other', async () => {
     made.addUnit('other.service', 0);

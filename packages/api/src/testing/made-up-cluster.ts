@@ -147,9 +147,13 @@ export class MadeUpCluster {
     const units = [{ name, file, desiredState: 'launched' }];
     await this.api.request('POST', `/v1/projects/${project}/revisions`, { body: { units } });
     this.addUnit(name, 0, { description: 'New' });
-    this.#amend(keys.unit(name), { project: { name: project, revision: 1 } });
+    this.setProject(name, project);
     this.#amend(keys.project(project), { written: 1 });
     this.#assignments.set(name, await this.api.cluster.assign(name, idOf(0)));
+  }
+
+  setProject(name: string, project: string): void {
+    this.#amend(keys.unit(name), { project: { name: project, revision: 1 } });
   }
 
   /** Tells a unit to end on its machine, so that it can start on another one. */

@@ -22,8 +22,8 @@ const maxCauses = 20;
 
 const downMachineCodes = ['machine-absent', 'update-stopped', 'server-down', 'brake-on'];
 const diskCodes = ['disk-unwritable', 'disk-low'];
-const crashCodes = ['unit-failed', 'unit-flapping', 'unit-restarting'];
-const unitCodes = [...crashCodes, 'unit-unhealthy', 'unit-stalled', 'job-failed'];
+export const crashCodes = ['unit-failed', 'unit-flapping', 'unit-restarting'];
+export const unitCodes = [...crashCodes, 'unit-unhealthy', 'unit-stalled', 'job-failed'];
 
 const rules: readonly Rule[] = [
   { causes: ['etcd-silent'], effects: ['no-leader'], holds: () => true, isImplied: true },

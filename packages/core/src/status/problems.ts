@@ -75,6 +75,7 @@ import {
   shutsDownAsPlanned,
 } from './server-problems.ts';
 import { findLowDataDisks, findMissingInstances, findStalledStarts } from './service-problems.ts';
+import { withRestoreAdvice, withStickyServicesFirst } from './sticky-problems.ts';
 import {
   findChangesByHand,
   findFailingSyncs,
@@ -285,7 +286,8 @@ export function clusterProblemsOf(all: ProblemEvidence): ClusterProblem[] {
       else problems[at] = withConsequence(first, { ...found, ...(impact && { impact }) });
     }
   }
-  return markConsequences(problems, evidence);
+  const advised = problems.map((problem) => withRestoreAdvice(problem, evidence));
+  return withStickyServicesFirst(markConsequences(advised, evidence), evidence.snapshot);
 }
 
 function joinLines(...lines: readonly (string | undefined)[]): string {
