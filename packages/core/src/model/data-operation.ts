@@ -130,6 +130,11 @@ export function canUndoDataRestore({
   return kind === 'restore' && result !== undefined && original !== undefined && !isBack;
 }
 
+/** Returns the machine on which the units are going to start. */
+export function machineNeededBy({ to, original, isUndo, wayBack }: DataOperationState): string {
+  return isUndo || wayBack !== undefined ? (original?.machine ?? to) : to;
+}
+
 /** Returns the command that follows an operation, or continues it after a failure. */
 export function dataOperationCommand(
   {

@@ -1,36 +1,61 @@
 import { hasBackupStorage, unitsWithBackup } from '../data/backup-job.ts';
-import { backupUnitsOf } from '../data/backup-names.ts';
 import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
+import { wayBackLine, wayBackOf } from '../data/way-back.ts';
+import { machineNeededBy } from '../model/data-operation.ts';
 import { shortList } from '../text/first-few.ts';
 import { certificateExpiredOn, rejoinAdvice } from './expiry-problems.ts';
 import type { ProblemEvidence } from './finding.ts';
-import { mergeTimerHistory } from '../unit-facts/timer-history.ts';
 import { absentMachineBlocking } from './unit-problems.ts';
 
 export const replaceServerCommand = 'musterctl setup root@ANY-SERVER root@NEW-HOST';
 
-/** Returns the units whose data are on a machine: those that can be restored, and those that cannot. */
-export function dataOnMachine(
-  { snapshot, pending }: ProblemEvidence,
-  id: string,
-): { readonly backedUp: string[]; readonly unsaved: string[] } {
+/** More ways back than these would hide the rest of the advice. */
+const maxSteps = 3;
+
+/**
+ * Returns the sticky units that wait for a machine.
+ * - `ways`: for each group of them that has other data, the ways back.
+ * - `backedUp`: those with a backup.
+ * - `unsaved`: those without one.
+ */
+function dataOnMachine({ snapshot, pending, now }: ProblemEvidence, id: string) {
   const pinned = [...snapshot.pins.values()].filter(
     ({ unit, machine }) => machine === id && currentFactsOf(snapshot, unit).requirements.isSticky,
   );
   const waiting = pending.filter(
     (each) => each.code === 'data-absent' && absentMachineBlocking(snapshot, each) === id,
   );
-  const sticky = new Set([...pinned, ...waiting].map(({ unit }) => unit));
+  const arriving = [...snapshot.dataOperations.values()].filter(
+    (each) => !['copying', 'over'].includes(each.phase) && machineNeededBy(each) === id,
+  );
+  const sticky = new Set([...pinned, ...waiting, ...arriving].map(({ unit }) => unit));
   const backedUp = unitsWithBackup(snapshot).filter(
     (unit) => sticky.has(unit) && hasBackupStorage(snapshot, unit),
   );
   const covered = new Set(backedUp.flatMap((unit) => unitsTiedTo(snapshot, unit)));
-  return { backedUp, unsaved: [...sticky].filter((unit) => !covered.has(unit)).sort() };
+  const unsaved = [...sticky].filter((unit) => !covered.has(unit)).sort();
+
+  const ways = [...backedUp, ...unsaved]
+    .map((unit) => wayBackOf(snapshot, unit, now).filter(({ code }) => code !== 'end-by-force'))
+    .filter((steps) => steps.length > 0);
+  // Units without a backup that share their data have the same copies.
+  const distinct = new Map(ways.map((steps) => [steps[0]?.command, steps.slice(0, maxSteps)]));
+  return { ways: [...distinct.values()], backedUp, unsaved };
+}
+
+/** Returns the lines of an alert. People run all of its commands, so each unit gets only its best one. */
+export function downMachineRecovery(evidence: ProblemEvidence, id: string): string[] {
+  const { ways, unsaved } = dataOnMachine(evidence, id);
+  const warning = `# There is no backup of ${shortList(unsaved)}, so forgetting the machine loses those data.`;
+  const steps = ways.flatMap(([best]) =>
+    best?.command ? [...`${best.text}.`.split('\n').map((line) => `# ${line}`), best.command] : [],
+  );
+  return unsaved.length === 0 ? steps : [...steps, warning];
 }
 
 /** Lists what can be done about a machine that is down, from the safe step to the costliest one. */
 export function downMachineRemedy(evidence: ProblemEvidence, id: string): string {
-  const { backedUp, unsaved } = dataOnMachine(evidence, id);
+  const { ways, backedUp, unsaved } = dataOnMachine(evidence, id);
   const isServer = evidence.survey?.servers.some(({ machine }) => machine === id) === true;
   const forget = `musterctl machine forget ${id}`;
   const steps = [
@@ -41,10 +66,13 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
   // Units with a backup keep waiting for a machine that was forgotten, and that cannot come back.
   const isRevoked = evidence.identities?.some(({ name, revoked }) => name === id && revoked);
   if (isRevoked === true && backedUp.length > 0) steps.pop();
-  for (const unit of backedUp) {
-    steps.push(
-      `If it is lost for good, make sure that it is off. ${restorePrice(evidence, unit)}: musterctl data restore ${unit}`,
-    );
+  for (const way of ways) {
+    const lines = way.map((step, index) => {
+      if (step.code === 'wait' || step.code === 'cancel') return wayBackLine(step);
+      const lead = index === 0 ? 'If it is lost for good, make sure that it is off.' : 'There is another way.';
+      return `${lead} ${wayBackLine(step)}`;
+    });
+    steps.push(...lines);
   }
   const keep = adviceDuringRestore(evidence, id);
   if (unsaved.length > 0) {
@@ -73,13 +101,4 @@ export function adviceDuringRestore({ snapshot }: ProblemEvidence, id: string): 
   if (restores.length === 0) return null;
   const names = shortList(restores.map(({ unit }) => unit));
   return `${id} has the old data, so keep it in the cluster until the restore of ${names} has ended.`;
-}
-
-function restorePrice({ snapshot, now }: ProblemEvidence, unit: string): string {
-  const at = mergeTimerHistory(snapshot, backupUnitsOf(unit).timer, now)?.lastSuccess;
-  const time =
-    at === undefined
-      ? 'the last backup, and none is known to have succeeded'
-      : `the backup of ${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
-  return `A restore loses what was written since ${time}`;
 }

@@ -8,7 +8,7 @@ import { shortList } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import { certificateExpiredOn } from './expiry-problems.ts';
 import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
-import { dataOnMachine, downMachineRemedy } from './lost-machine.ts';
+import { downMachineRecovery, downMachineRemedy } from './lost-machine.ts';
 import { roomAdvice } from './server-problems.ts';
 import { downClause, isWantedService } from './service-impact.ts';
 import { absentMachineBlocking } from './unit-problems.ts';
@@ -175,19 +175,11 @@ function absence(
     survey?.servers.some(({ machine }) => machine === id) &&
       `The machine is a server: ${describeQuorum(quorumStatusOf(survey))}.`,
   ];
-  const { backedUp, unsaved } = dataOnMachine(evidence, id);
-  const warning = `# There is no backup of ${shortList(unsaved)}, so forgetting the machine loses those data.`;
   return {
     subject: id,
     why: lines.filter(Boolean).join('\n'),
     remedy: downMachineRemedy(evidence, id),
-    recovery: [
-      ...(backedUp.length === 0
-        ? []
-        : ['# A restore loses what was written since the last backup.']),
-      ...backedUp.map((unit) => `musterctl data restore ${unit}`),
-      ...(unsaved.length === 0 ? [] : [warning]),
-    ],
+    recovery: downMachineRecovery(evidence, id),
     units: waiting.map(({ unit }) => unit),
     machines: [id],
   };

@@ -31,10 +31,17 @@ export function countServing(snapshot: ClusterSnapshot, unit: string): number {
   return counts.get(serviceOf(snapshot, unit)) ?? 0;
 }
 
-/** Whether a unit is a service that should be running now, unlike a job or a stopped unit. */
+/**
+ * Whether a unit is a service that should be running now, unlike a job or a unit that a user has
+ * stopped. One that an unfinished move or restore has stopped is still wanted.
+ */
 export function isWantedService(snapshot: ClusterSnapshot, unit: string): boolean {
-  if (snapshot.units.get(unit)?.desiredState !== 'launched' || !unit.endsWith('.service'))
-    return false;
+  const isLaunched =
+    snapshot.units.get(unit)?.desiredState === 'launched' ||
+    [...snapshot.dataOperations.values()].some(
+      ({ phase, launched }) => phase !== 'over' && launched.includes(unit),
+    );
+  if (!isLaunched || !unit.endsWith('.service')) return false;
   return !parseUnitName(unit).isTemplate && !currentFactsOf(snapshot, unit).isOneshot;
 }
 

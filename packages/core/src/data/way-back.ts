@@ -1,0 +1,266 @@
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import {
+  canCancelDataOperation,
+  canUndoDataRestore,
+  dataOperationCommand,
+  machineNeededBy,
+  otherSnapshotAdvice,
+} from '../model/data-operation.ts';
+import type { DataOperation } from '../model/data-operation.ts';
+import { hasBackupStorage } from './backup-job.ts';
+import { dataCopiesOf, goBackCommand } from './copies.ts';
+import type { DataCopy } from './copies.ts';
+import { defaultSnapshotOf } from './default-snapshot.ts';
+import { currentFactsOf } from './directories.ts';
+
+export const wayBackCodes = [
+  'wait',
+  'cancel',
+  'repeat',
+  'keep-data',
+  'undo',
+  'use-copy',
+  'restore',
+  'end-by-force',
+] as const;
+
+/**
+ * - `nothing`: the unit keeps all that it has written.
+ * - `newer-writes`: it loses what it has written after `since`, and nothing older.
+ * - `unknown`: it loses that too, and the records cannot rule out more.
+ */
+export const dataLosses = ['nothing', 'newer-writes', 'unknown'] as const;
+
+export interface DataPrice {
+  readonly loses: (typeof dataLosses)[number];
+  /** In ms since the epoch. */
+  readonly since: number | null;
+}
+
+export interface WayBackStep {
+  readonly code: (typeof wayBackCodes)[number];
+  /** Null if there is nothing to do. */
+  readonly command: string | null;
+  readonly price: DataPrice;
+  /** Says what the step does and what it costs. It has no full stop, because the command follows. */
+  readonly text: string;
+  /** The id of the copy that the unit would get. */
+  readonly copy?: string | undefined;
+}
+
+const noLoss: DataPrice = { loses: 'nothing', since: null };
+const unknownLoss: DataPrice = { loses: 'unknown', since: null };
+
+/**
+ * Returns the ways to get a unit running if its present data are lost or unusable, or if a move or
+ * restore is unfinished. They are alternatives, and the one that loses least comes first. None of
+ * them needs a machine that is down.
+ * @param unit - the unit with `Backup=` among those that share the data, or else a sticky one
+ * @param now - in ms since the epoch
+ */
+export function wayBackOf(snapshot: ClusterSnapshot, unit: string, now: number): WayBackStep[] {
+  const operation = snapshot.dataOperations.get(unit);
+  const otherData = (): WayBackStep[] =>
+    [...stepsToCopies(snapshot, unit, operation), ...stepsToBackup(snapshot, unit, now)].sort(
+      byPrice,
+    );
+  if (operation === undefined || operation.phase === 'over') return otherData();
+
+  const { kind, phase, result, waitsFor, isUndo } = operation;
+  const force: WayBackStep = {
+    code: 'end-by-force',
+    command: `musterctl data cancel --force ${unit}`,
+    price: unknownLoss,
+    text: 'To end it as it is, which may leave incomplete data',
+  };
+  if (result === 'abandoned') return [force];
+
+  const isStranded = kind === 'restore' && !snapshot.machines.has(machineNeededBy(operation));
+  if (isStranded && phase !== 'copying')
+    return [...stepsToKeepData(snapshot, operation), ...otherData(), force];
+
+  if (result !== undefined) {
+    const undo = isUndo ? [] : stepsToUndo(snapshot, operation);
+    return [...undo, repeatStep(snapshot, operation), force];
+  }
+
+  const wait: WayBackStep = {
+    code: 'wait',
+    command: null,
+    price: noLoss,
+    text: `The ${kind} goes on by itself`,
+  };
+  if (waitsFor === undefined) return [wait];
+  const command = `musterctl data cancel ${unit}`;
+  const cancel: WayBackStep = { code: 'cancel', command, price: noLoss, text: 'To cancel it' };
+  return [wait, canCancelDataOperation(operation) ? cancel : force];
+}
+
+/** Returns a step as a line of a problem's remedy. */
+export function wayBackLine({ text, command }: Pick<WayBackStep, 'text' | 'command'>): string {
+  return command === null ? `${text}.` : `${text}: ${command}`;
+}
+
+/** Returns what a restore of a snapshot from this time costs. */
+export function restorePriceText(at: number): string {
+  return `A restore loses what was written since the backup of ${timeText(at)}`;
+}
+
+function byPrice({ price: a }: WayBackStep, { price: b }: WayBackStep): number {
+  const rank = dataLosses.indexOf(a.loses) - dataLosses.indexOf(b.loses);
+  return rank || (b.since ?? 0) - (a.since ?? 0);
+}
+
+function timeText(at: number): string {
+  return `${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}
+
+function repeatStep({ machines }: ClusterSnapshot, operation: DataOperation): WayBackStep {
+  const { kind, to, snapshot, isUndo } = operation;
+  const command = dataOperationCommand(operation, machines.get(to)?.hostname ?? to);
+  const hasChoice = kind === 'restore' && !isUndo && snapshot !== 'empty';
+  return {
+    code: 'repeat',
+    command,
+    price: kind === 'move' ? noLoss : unknownLoss,
+    text: hasChoice ? `${otherSnapshotAdvice(operation)}\nTo try the same again` : 'To try again',
+  };
+}
+
+/** A return to other data that has lost their machine may not have touched the present data yet. */
+function stepsToKeepData(snapshot: ClusterSnapshot, operation: DataOperation): WayBackStep[] {
+  const { unit, to, units, launched, loaded, isUndo } = operation;
+  const home = snapshot.machines.get(to);
+  const hasLeft = units.some((name) => (snapshot.pins.get(name)?.machine ?? to) !== to);
+  if (!isUndo || home === undefined || hasLeft) return [];
+
+  const commands = [
+    `musterctl data cancel --force ${unit}`,
+    ...(loaded.length === 0 ? [] : [`musterctl load ${loaded.join(' ')}`]),
+    ...(launched.length === 0 ? [] : [`musterctl start ${launched.join(' ')}`]),
+  ];
+  const text = `Staying with the data on ${home.hostname} loses nothing`;
+  return [{ code: 'keep-data', command: commands.join(' && '), price: noLoss, text }];
+}
+
+function stepsToUndo(snapshot: ClusterSnapshot, operation: DataOperation): WayBackStep[] {
+  const { unit, to, phase, original, origin, wayBack } = operation;
+  const home = snapshot.machines.get(original?.machine ?? '');
+  const pinned = snapshot.pins.get(unit)?.machine;
+  const hasEnded = operation.result !== undefined || !snapshot.machines.has(to);
+  if (home === undefined || !hasEnded || (phase === 'over' && pinned !== to)) return [];
+  if (!canUndoDataRestore({ ...operation, result: 'failed' })) return [];
+
+  const hasRun = wayBack === undefined && (phase === 'starting' || phase === 'over');
+  const since = origin.at ?? null;
+  const cost = hasRun
+    ? `sets aside what was written since the restore${since === null ? '' : ` of ${timeText(since)}`}`
+    : 'loses nothing';
+  return [
+    {
+      code: 'undo',
+      command: `musterctl data undo ${unit}`,
+      price: hasRun ? { loses: 'newer-writes', since } : noLoss,
+      text: `The data from before the restore were left on ${home.hostname}. Returning to them ${cost}`,
+    },
+  ];
+}
+
+function stepsToCopies(
+  snapshot: ClusterSnapshot,
+  unit: string,
+  latest: DataOperation | undefined,
+): WayBackStep[] {
+  const copies = dataCopiesOf(snapshot, unit).filter((copy) => copy.isReachable && copy.isComplete);
+  if (latest === undefined) return copies.map((copy) => copyStep(copy, null));
+
+  const previous = copies.find((copy) => isLeftBy(latest, copy));
+  if (latest.kind === 'move') {
+    const leftAt = previous?.writtenAt ?? latest.origin.at ?? null;
+    return copies.map((copy) => copyStep(copy, copy === previous ? leftAt : null));
+  }
+
+  // A machine reports a copy only after the restore has left it, and an older musterd never does.
+  const isRemoved =
+    latest.phase === 'over' &&
+    previous === undefined &&
+    snapshot.machineData.has(latest.original?.machine ?? '');
+  const [undo] = latest.isUndo || isRemoved ? [] : stepsToUndo(snapshot, latest);
+  const others = copies.filter((copy) => undo === undefined || copy !== previous);
+  const steps = others.map((copy) => copyStep(copy, null));
+  return undo === undefined ? steps : [{ ...undo, copy: previous?.id }, ...steps];
+}
+
+/**
+ * Whether the unit has used a copy right before its present data. Of any other copy, the records
+ * do not tell whether it began with an old snapshot, and lacks what was written in between.
+ */
+function isLeftBy(operation: DataOperation, { machine, name }: DataCopy): boolean {
+  const { kind, id, from, to, original, wayBack, result, hasStartFailed } = operation;
+  if (kind === 'restore')
+    return machine === original?.machine && (name === 'left' || name >= `replaced-${id}`);
+
+  const hasMoved = result === 'done' || hasStartFailed === true;
+  const former = wayBack === 'done' ? to : hasMoved && from;
+  return machine === former && (name === 'left' || name === `moved-${id}`);
+}
+
+/** @param completeAt - the time until which the copy is known to have all that was written */
+function copyStep(copy: DataCopy, completeAt: number | null): WayBackStep {
+  const { id, hostname, writtenAt } = copy;
+  const step = { code: 'use-copy', command: goBackCommand(copy), copy: id } as const;
+  if (completeAt !== null)
+    return {
+      ...step,
+      price: { loses: 'newer-writes', since: completeAt },
+      text: `${hostname} has all data from before the move. Going back to them loses only what was written after the move, since ${timeText(completeAt)}`,
+    };
+
+  const age = writtenAt === null ? '' : `, last written ${timeText(writtenAt)}`;
+  return {
+    ...step,
+    price: { loses: 'unknown', since: writtenAt },
+    text: `${hostname} has an earlier copy${age}. Going back to it loses what was written elsewhere, perhaps also before that time`,
+  };
+}
+
+function stepsToBackup(snapshot: ClusterSnapshot, unit: string, now: number): WayBackStep[] {
+  if (currentFactsOf(snapshot, unit).backup === null || !hasBackupStorage(snapshot, unit))
+    return [];
+
+  const found = defaultSnapshotOf(snapshot, unit, now);
+  const command = `musterctl data restore ${unit}`;
+  if (found.kind === 'unknown') {
+    const since = found.lastSuccess;
+    const text =
+      since === null
+        ? 'A restore loses what was written since the last backup, and none is known to have succeeded'
+        : `${restorePriceText(since)}, or more if it names an older one before it asks`;
+    return [{ code: 'restore', command, price: { loses: 'unknown', since }, text }];
+  }
+
+  const chosen = found.kind === 'known' ? found : found.newer;
+  if (chosen === null) return [];
+  const { newer } = found;
+  const notes = [
+    restorePriceText(chosen.at),
+    newer !== null &&
+      `The ${newer === chosen ? '' : 'newer '}snapshot ${newer.id} of ${timeText(newer.at)} ${flawText(newer.reason)}`,
+    found.kind === 'known' && found.mayHaveNewer && 'A later backup may have left a newer snapshot',
+  ];
+  const partial = newer === chosen && newer.reason === 'partial' ? ' --partial' : '';
+  return [
+    {
+      code: 'restore',
+      command: `${command} --snapshot ${chosen.id}${partial}`,
+      price: { loses: found.kind === 'known' ? 'newer-writes' : 'unknown', since: chosen.at },
+      text: notes.filter(Boolean).join('. '),
+    },
+  ];
+}
+
+function flawText(reason: string): string {
+  if (reason === 'empty-start') return 'follows an empty start, and may lack older data';
+  if (reason === 'partial') return 'has lost data';
+  return reason === 'other-copy' ? 'comes from another copy of this cluster' : 'is passed over';
+}
