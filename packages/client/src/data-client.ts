@@ -14,6 +14,9 @@ export function dataOperationClient(call: Call) {
     /** Like `dataRestorePlan`, for a restore that continues the unit's unfinished one. */
     repeatedDataRestorePlan: (name: string, machine?: string) =>
       call('GET /v1/units/{name}/data-restore-plan', { name, query: { repeat: true, machine } }),
+    /** Empty for an older musterd. */
+    dataWayBack: async (name: string) =>
+      (await call('GET /v1/units/{name}/data-way-back', { name }).catch(nullIfUnsupported))?.steps ?? [],
     beginDataOperation: (name: string, request: DataOperationRequest, skipStartCheck = false) =>
       call('POST /v1/units/{name}/data-operation', {
         name,

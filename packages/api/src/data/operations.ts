@@ -16,6 +16,7 @@ import {
   stoppedForBackup,
   unitsTiedTo,
   unitsWithBackup,
+  wayBackOf,
 } from '@muster/core';
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
 import type { DataBackupsBody, DataOperationBody } from '@muster/protocol';
@@ -50,6 +51,16 @@ export const dataOperations = defineOperations({
         const snapshot = (await context.units.cluster()).snapshot();
         const seen = repeat === 'true' ? withoutOperationOf(snapshot, name) : snapshot;
         return planDataRestore(seen, context.explainer, name, machine);
+      },
+    },
+  },
+  '/v1/units/{name}/data-way-back': {
+    GET: {
+      summary: 'Lists the ways back to other data of a unit, with what each one loses.',
+      errors: [],
+      handle: async (exchange, context) => {
+        const snapshot = (await context.units.cluster()).snapshot();
+        return { steps: wayBackOf(snapshot, unitNameInPath(exchange), context.clock.now()) };
       },
     },
   },

@@ -4,7 +4,6 @@ import {
   canUndoDataRestore,
   dataOperationCommand,
   machineNeededBy,
-  otherSnapshotAdvice,
 } from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import { hasBackupStorage } from './backup-job.ts';
@@ -96,6 +95,11 @@ export function wayBackOf(snapshot: ClusterSnapshot, unit: string, now: number):
   return [wait, canCancelDataOperation(operation) ? cancel : force];
 }
 
+/** Returns the steps for a problem that has other advice too, which a long list would hide. */
+export function advisedSteps(steps: readonly WayBackStep[]): WayBackStep[] {
+  return steps.filter(({ code }, index) => code === 'restore' || (index < 2 && code !== 'end-by-force'));
+}
+
 /** Returns a step as a line of a problem's remedy. */
 export function wayBackLine({ text, command }: Pick<WayBackStep, 'text' | 'command'>): string {
   return command === null ? `${text}.` : `${text}: ${command}`;
@@ -116,14 +120,13 @@ function timeText(at: number): string {
 }
 
 function repeatStep({ machines }: ClusterSnapshot, operation: DataOperation): WayBackStep {
-  const { kind, to, snapshot, isUndo } = operation;
+  const { kind, to } = operation;
   const command = dataOperationCommand(operation, machines.get(to)?.hostname ?? to);
-  const hasChoice = kind === 'restore' && !isUndo && snapshot !== 'empty';
   return {
     code: 'repeat',
     command,
     price: kind === 'move' ? noLoss : unknownLoss,
-    text: hasChoice ? `${otherSnapshotAdvice(operation)}\nTo try the same again` : 'To try again',
+    text: 'To try again',
   };
 }
 
@@ -235,7 +238,7 @@ function stepsToBackup(snapshot: ClusterSnapshot, unit: string, now: number): Wa
     const text =
       since === null
         ? 'A restore loses what was written since the last backup, and none is known to have succeeded'
-        : `${restorePriceText(since)}, or more if it names an older one before it asks`;
+        : `${restorePriceText(since)}, or more if it has to take an older snapshot`;
     return [{ code: 'restore', command, price: { loses: 'unknown', since }, text }];
   }
 

@@ -1,6 +1,6 @@
 import { wayBackLine, wayBackOf } from '../data/way-back.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { canUndoDataRestore, machineNeededBy } from '../model/data-operation.ts';
+import { canUndoDataRestore, machineNeededBy, otherSnapshotAdvice } from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import { knowsFeature } from '../model/feature-versions.ts';
 import type { ProblemEvidence, ProblemFinder } from './finding.ts';
@@ -41,7 +41,7 @@ function explain(
   const needed = machineNeededBy(operation);
   if (!machines.has(needed) && phase !== 'copying')
     steps.unshift(`Start ${needed}, or repair its network. If it is lost for good, make sure that it is off.`);
-  const remedy = (...more: string[]): string => [...more, ...steps].join('\n');
+  const remedy = (...first: string[]): string => [...first, ...steps].join('\n');
 
   if (result === 'abandoned')
     return {
@@ -51,7 +51,7 @@ function explain(
   if (result !== undefined)
     return {
       why: 'It has failed, and its units may be stopped.',
-      remedy: remedy('See the error: musterctl data status', ...awayDataNote(snapshot, operation)),
+      remedy: [remedy('See the error: musterctl data status'), ...otherWaysAfterFailure(snapshot, operation)].join('\n'),
     };
   if (leader !== null && !knowsFeature(leader, 'dataOperations'))
     return {
@@ -66,9 +66,16 @@ function explain(
   };
 }
 
-function awayDataNote({ machines }: ClusterSnapshot, operation: DataOperation): string[] {
-  const isAway = canUndoDataRestore(operation) && !machines.has(operation.original?.machine ?? '');
-  return isAway ? ['If the machine with the old data returns, you can go back to them.'] : [];
+/** These ways back need something that only the user can choose, or wait for. */
+function otherWaysAfterFailure({ machines }: ClusterSnapshot, operation: DataOperation): string[] {
+  const { kind, isUndo, snapshot, original } = operation;
+  if (kind === 'move' || isUndo) return [];
+
+  const isAway = canUndoDataRestore(operation) && !machines.has(original?.machine ?? '');
+  return [
+    ...(snapshot === 'empty' ? [] : [otherSnapshotAdvice(operation)]),
+    ...(isAway ? ['If the machine with the old data returns, you can go back to them.'] : []),
+  ];
 }
 
 /** After this time, a restore is an unlikely cause of a failure, and its undo would cost too much. */

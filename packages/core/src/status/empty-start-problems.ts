@@ -1,8 +1,9 @@
+import { advisedSteps, wayBackLine, wayBackOf } from '../data/way-back.ts';
 import { groupBy } from '../runtime/group-by.ts';
 import type { ProblemFinder } from './finding.ts';
 
 /** Finds backup groups that their machine does not start, because it lacks their data. */
-export const findUnitsAwaitingRestore: ProblemFinder = ({ snapshot }) => {
+export const findUnitsAwaitingRestore: ProblemFinder = ({ snapshot, now }) => {
   const waiting = [];
   for (const copies of snapshot.states.values()) {
     for (const state of copies.values()) if (state.awaitsData?.needsRestore) waiting.push(state);
@@ -13,7 +14,10 @@ export const findUnitsAwaitingRestore: ProblemFinder = ({ snapshot }) => {
       subject: unit,
       title: `${unit} waits for its data, and is down`,
       why: `It has a backup, and ${machine} lacks its data. The units that share its machine wait too.`,
-      remedy: `Restore them: musterctl data restore ${unit}\nOr give them up, and start it empty: musterctl data restore --empty ${unit}`,
+      remedy: [
+        ...advisedSteps(wayBackOf(snapshot, unit, now)).map(wayBackLine),
+        `Or give them up, and start it empty: musterctl data restore --empty ${unit}`,
+      ].join('\n'),
       units: states.map((state) => state.unit).sort(),
       machines: [machine],
     };

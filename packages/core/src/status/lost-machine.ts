@@ -1,6 +1,6 @@
 import { hasBackupStorage, unitsWithBackup } from '../data/backup-job.ts';
 import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
-import { wayBackLine, wayBackOf } from '../data/way-back.ts';
+import { advisedSteps, wayBackLine, wayBackOf } from '../data/way-back.ts';
 import { machineNeededBy } from '../model/data-operation.ts';
 import { shortList } from '../text/first-few.ts';
 import { certificateExpiredOn, rejoinAdvice } from './expiry-problems.ts';
@@ -8,9 +8,6 @@ import type { ProblemEvidence } from './finding.ts';
 import { absentMachineBlocking } from './unit-problems.ts';
 
 export const replaceServerCommand = 'musterctl setup root@ANY-SERVER root@NEW-HOST';
-
-/** More ways back than these would hide the rest of the advice. */
-const maxSteps = 3;
 
 /**
  * Returns the sticky units that wait for a machine.
@@ -36,10 +33,10 @@ function dataOnMachine({ snapshot, pending, now }: ProblemEvidence, id: string) 
   const unsaved = [...sticky].filter((unit) => !covered.has(unit)).sort();
 
   const ways = [...backedUp, ...unsaved]
-    .map((unit) => wayBackOf(snapshot, unit, now).filter(({ code }) => code !== 'end-by-force'))
+    .map((unit) => advisedSteps(wayBackOf(snapshot, unit, now)))
     .filter((steps) => steps.length > 0);
   // Units without a backup that share their data have the same copies.
-  const distinct = new Map(ways.map((steps) => [steps[0]?.command, steps.slice(0, maxSteps)]));
+  const distinct = new Map(ways.map((steps) => [steps[0]?.command, steps]));
   return { ways: [...distinct.values()], backedUp, unsaved };
 }
 
@@ -48,7 +45,7 @@ export function downMachineRecovery(evidence: ProblemEvidence, id: string): stri
   const { ways, unsaved } = dataOnMachine(evidence, id);
   const warning = `# There is no backup of ${shortList(unsaved)}, so forgetting the machine loses those data.`;
   const steps = ways.flatMap(([best]) =>
-    best?.command ? [...`${best.text}.`.split('\n').map((line) => `# ${line}`), best.command] : [],
+    best?.command ? [`# ${best.text}.`, best.command] : [],
   );
   return unsaved.length === 0 ? steps : [...steps, warning];
 }

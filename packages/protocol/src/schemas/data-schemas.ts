@@ -1,9 +1,11 @@
 import * as Type from '@sinclair/typebox';
 import {
   backupMethods,
+  dataLosses,
   dataOperationKinds,
   dataOperationPhases,
   dataOperationResults,
+  wayBackCodes,
 } from '@muster/core';
 import { machine, snapshotResponse } from './common-responses.ts';
 import { switchParameter } from './queries.ts';
@@ -85,6 +87,21 @@ export const dataRestorePlanResponse = Type.Object({
     bytes: uint(),
   }),
   restoreCommand: nullable(Type.String()),
+});
+
+export const wayBackResponse = namedObject('WayBack', {
+  steps: objectList('Alternatives, of which the first one loses least.', {
+    code: enumOf(wayBackCodes),
+    command: nullableString('Null if there is nothing to do.'),
+    price: Type.Object({
+      loses: enumOf(dataLosses, {
+        description: '`newer-writes`: what was written after `since`. `unknown`: perhaps more.',
+      }),
+      since: nullable(Type.Number({ description: 'In ms since the epoch.' })),
+    }),
+    text: Type.String({ description: 'What the step does and costs.' }),
+    copy: optionalString('The id of the copy that the unit would get.'),
+  }),
 });
 
 const restoreOptions = {

@@ -254,6 +254,7 @@ export const endpoints = {
   'GET /v1/targets': { response: discovery.prometheusTargetsResponse },
 
   'GET /v1/data-backups': { response: data.dataBackupsResponse },
+  'GET /v1/units/{name}/data-way-back': { response: data.wayBackResponse },
   'GET /v1/units/{name}/data-restore-plan': { response: data.dataRestorePlanResponse },
   'GET /v1/data-operations': { response: data.dataOperationsResponse },
   'POST /v1/units/{name}/data-operation': {

@@ -1,4 +1,4 @@
-import { escapeControls, publicStatePath } from '@muster/core';
+import { escapeControls, publicStatePath, restorePriceText } from '@muster/core';
 import { chooseSnapshot, isOwnSnapshot, matchSnapshot } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
 import type { DataRestorePlanBody } from '@muster/protocol';
@@ -14,6 +14,7 @@ import { clientCluster, readClientOperation } from './client-cluster.ts';
 import { followOperation } from './follow-operation.ts';
 import { clusterIdentity, listSnapshots } from './list-snapshots.ts';
 import type { RepositoryAccess } from './list-snapshots.ts';
+import { sayPrice } from './say-price.ts';
 
 interface DataRestoreRequest extends ConfirmOptions, RepositoryAccess {
   /** The beginning of a snapshot's id, or `empty`. */
@@ -57,7 +58,7 @@ export async function restoreData(
   const present = begunWith === undefined ? [] : await client.machines();
   const machine = wish.machine ?? present.find(({ id }) => id === earlier?.to)?.id;
   const isSame = begunWith !== undefined && keepsSnapshot && machine === earlier?.to;
-  if (isSame && operation?.result === null && operation.undo !== true) {
+  if (isSame && operation?.result === null && operation.undo !== true && operation.phase !== 'reverting') {
     // A new request would restore the data a second time if this operation had just ended.
     const same = { ...request, ...options, to: operation.to, snapshot: begunWith };
     const begun = { operation, revision: operation.requestedAt + 1 };
@@ -103,6 +104,10 @@ async function showSnapshot(
   const describe = (each: DataSnapshot): string =>
     `${each.id.slice(0, 8)} from ${ageText(each.at, Date.now())} ago, with ${formatByteSize(each.bytes)}`;
   say(`The snapshot${source ? ` of ${source.unit}` : ''} is ${describe(chosen)}.`);
+  // The repository itself has named the snapshot, so its time is exact.
+  const price = { loses: 'newer-writes', since: chosen.at } as const;
+  if (source === undefined)
+    await sayPrice(context, unit, () => false, { text: restorePriceText(chosen.at), price });
   const earlier = all
     .filter((each) => each.cluster !== own.cluster || isOwnSnapshot(each, own))
     .findLast(({ series, at }) => series !== chosen.series && at < chosen.at);
