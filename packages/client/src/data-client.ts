@@ -16,7 +16,8 @@ export function dataOperationClient(call: Call) {
       call('GET /v1/units/{name}/data-restore-plan', { name, query: { repeat: true, machine } }),
     /** Empty for an older musterd. */
     dataWayBack: async (name: string) =>
-      (await call('GET /v1/units/{name}/data-way-back', { name }).catch(nullIfUnsupported))?.steps ?? [],
+      (await call('GET /v1/units/{name}/data-way-back', { name }).catch(nullIfUnsupported))
+        ?.steps ?? [],
     beginDataOperation: (name: string, request: DataOperationRequest, skipStartCheck = false) =>
       call('POST /v1/units/{name}/data-operation', {
         name,

@@ -746,7 +746,13 @@ export {
 } from './data/copies.ts';
 export type { DataCopy } from './data/copies.ts';
 export type { DirectoryMeasurement, FoundDirectory, MachineData } from './model/data-copy.ts';
-export { dataLosses, restorePriceText, wayBackCodes, wayBackLine, wayBackOf } from './data/way-back.ts';
+export {
+  dataLosses,
+  restorePriceText,
+  wayBackCodes,
+  wayBackLine,
+  wayBackOf,
+} from './data/way-back.ts';
 export type { DataPrice, WayBackStep } from './data/way-back.ts';
 export { backupUnitsOf } from './data/backup-names.ts';
 export { defaultSnapshotOf } from './data/default-snapshot.ts';

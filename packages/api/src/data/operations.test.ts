@@ -193,6 +193,7 @@ test.each([
     phase: 'over',
     result: 'failed',
     hasStartFailed: true,
+    to: here,
     original: { machine: here },
     endedAt: Date.now() - ageMs,
   });

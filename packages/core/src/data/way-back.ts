@@ -97,7 +97,9 @@ export function wayBackOf(snapshot: ClusterSnapshot, unit: string, now: number):
 
 /** Returns the steps for a problem that has other advice too, which a long list would hide. */
 export function advisedSteps(steps: readonly WayBackStep[]): WayBackStep[] {
-  return steps.filter(({ code }, index) => code === 'restore' || (index < 2 && code !== 'end-by-force'));
+  return steps.filter(
+    ({ code }, index) => code === 'restore' || (index < 2 && code !== 'end-by-force'),
+  );
 }
 
 /** Returns a step as a line of a problem's remedy. */

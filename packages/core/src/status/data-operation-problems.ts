@@ -1,6 +1,10 @@
 import { wayBackLine, wayBackOf } from '../data/way-back.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { canUndoDataRestore, machineNeededBy, otherSnapshotAdvice } from '../model/data-operation.ts';
+import {
+  canUndoDataRestore,
+  machineNeededBy,
+  otherSnapshotAdvice,
+} from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import { knowsFeature } from '../model/feature-versions.ts';
 import type { ProblemEvidence, ProblemFinder } from './finding.ts';
@@ -40,7 +44,9 @@ function explain(
   const steps = wayBackOf(snapshot, unit, now).map(wayBackLine);
   const needed = machineNeededBy(operation);
   if (!machines.has(needed) && phase !== 'copying')
-    steps.unshift(`Start ${needed}, or repair its network. If it is lost for good, make sure that it is off.`);
+    steps.unshift(
+      `Start ${needed}, or repair its network. If it is lost for good, make sure that it is off.`,
+    );
   const remedy = (...first: string[]): string => [...first, ...steps].join('\n');
 
   if (result === 'abandoned')
@@ -51,7 +57,10 @@ function explain(
   if (result !== undefined)
     return {
       why: 'It has failed, and its units may be stopped.',
-      remedy: [remedy('See the error: musterctl data status'), ...otherWaysAfterFailure(snapshot, operation)].join('\n'),
+      remedy: [
+        remedy('See the error: musterctl data status'),
+        ...otherWaysAfterFailure(snapshot, operation),
+      ].join('\n'),
     };
   if (leader !== null && !knowsFeature(leader, 'dataOperations'))
     return {

@@ -44,9 +44,7 @@ function dataOnMachine({ snapshot, pending, now }: ProblemEvidence, id: string) 
 export function downMachineRecovery(evidence: ProblemEvidence, id: string): string[] {
   const { ways, unsaved } = dataOnMachine(evidence, id);
   const warning = `# There is no backup of ${shortList(unsaved)}, so forgetting the machine loses those data.`;
-  const steps = ways.flatMap(([best]) =>
-    best?.command ? [`# ${best.text}.`, best.command] : [],
-  );
+  const steps = ways.flatMap(([best]) => (best?.command ? [`# ${best.text}.`, best.command] : []));
   return unsaved.length === 0 ? steps : [...steps, warning];
 }
 
@@ -66,7 +64,8 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
   for (const way of ways) {
     const lines = way.map((step, index) => {
       if (step.code === 'wait' || step.code === 'cancel') return wayBackLine(step);
-      const lead = index === 0 ? 'If it is lost for good, make sure that it is off.' : 'There is another way.';
+      const lead =
+        index === 0 ? 'If it is lost for good, make sure that it is off.' : 'There is another way.';
       return `${lead} ${wayBackLine(step)}`;
     });
     steps.push(...lines);

@@ -58,7 +58,12 @@ export async function restoreData(
   const present = begunWith === undefined ? [] : await client.machines();
   const machine = wish.machine ?? present.find(({ id }) => id === earlier?.to)?.id;
   const isSame = begunWith !== undefined && keepsSnapshot && machine === earlier?.to;
-  if (isSame && operation?.result === null && operation.undo !== true && operation.phase !== 'reverting') {
+  if (
+    isSame &&
+    operation?.result === null &&
+    operation.undo !== true &&
+    operation.phase !== 'reverting'
+  ) {
     // A new request would restore the data a second time if this operation had just ended.
     const same = { ...request, ...options, to: operation.to, snapshot: begunWith };
     const begun = { operation, revision: operation.requestedAt + 1 };
