@@ -124,6 +124,8 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'A unit has a backup, but its machine lacks the data. It [waits for `musterctl data restore`](../../guides/disaster-recovery.md#when-the-data-are-missing).',
   'data-start-unchecked':
     'A unit with `Backup=` has started empty. Its storage does not answer, or has turned out to have older snapshots.',
+  'data-copy-newer':
+    'A machine has returned with data that are newer than those which its unit was given elsewhere. You can [go back to that copy, or remove it](../../guides/storage.md#copies-of-the-data). The problem ends after a day.',
   'move-unfinished':
     'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units and has not started them again, or it waits for something.',
   'credential-rolled-back':

@@ -3,6 +3,9 @@ import { explainMissingRoute, nullIfUnsupported } from './api-error.ts';
 import { longPoll } from './calls.ts';
 import type { Call } from './calls.ts';
 
+/** Deleting millions of files takes a while. */
+const removalMs = 3_600_000;
+
 /** The part of `ApiClient` about the moves with data and the restores that the leader carries out. */
 export function dataOperationClient(call: Call) {
   return {
@@ -26,6 +29,25 @@ export function dataOperationClient(call: Call) {
       }),
     undoDataRestore: (name: string) =>
       call('POST /v1/units/{name}/data-undo', { name }).catch(explainMissingRoute('data undo')),
+    /** Null for an older musterd. */
+    dataCopies: () => call('GET /v1/data-copies').catch(nullIfUnsupported),
+    useDataCopy: (name: string, copy: string) =>
+      call('POST /v1/units/{name}/data-copy', { name, query: { copy } }).catch(
+        explainMissingRoute('data use-copy'),
+      ),
+    removeDataCopy: (name: string, copy: string) =>
+      call('DELETE /v1/units/{name}/data-copy', {
+        name,
+        query: { copy },
+        extraMs: removalMs,
+      }).catch(explainMissingRoute('data remove-copy')),
+    removeLocalDataCopy: (name: string, copy: string, signal: AbortSignal) =>
+      call('DELETE /v1/local/units/{name}/data-copy', {
+        name,
+        query: { copy },
+        signal,
+        extraMs: removalMs,
+      }),
     cancelDataOperation: (name: string, force = false) =>
       call('DELETE /v1/units/{name}/data-operation', { name, query: { force } }),
   };

@@ -160,11 +160,13 @@ export {
   dataOperationKinds,
   dataOperationPhases,
   dataOperationResults,
+  effectiveDataOperation,
 } from './model/data-operation.ts';
 export type {
   DataOperation,
   DataOperationState,
   OriginalData,
+  PreviousRestore,
   SnapshotSource,
 } from './model/data-operation.ts';
 export { dataMoveHelperPrefix } from './model/pin.ts';
@@ -754,6 +756,7 @@ export {
   wayBackOf,
 } from './data/way-back.ts';
 export type { DataPrice, WayBackStep } from './data/way-back.ts';
+export { dataStateOf, dataStateRules, latestDataOperationOf } from './data/undo-rules.ts';
 export { backupUnitsOf } from './data/backup-names.ts';
 export { defaultSnapshotOf } from './data/default-snapshot.ts';
 export type { DefaultSnapshot } from './data/default-snapshot.ts';

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import type { AlertsComponent } from '@muster/alerts';
 import type { PlacementExplainer } from '@muster/core';
-import { readBackupDetails, removeProjectData } from '@muster/data/machine';
+import { readBackupDetails, removeLocalCopy, removeProjectData } from '@muster/data/machine';
 import { openKeptUnitsFile, readSystemDetails } from '@muster/host';
 import type { ProxyController } from '@muster/ingress';
 import type { FirewallController } from '@muster/network';
@@ -59,7 +59,7 @@ export function createApi(
     meter,
     usageHistory: sampler.history,
     readDetails: async () => ({ ...(await readSystemDetails()), backups: readBackupDetails() }),
-    ...(config.agent.manager === 'system' && { removeProjectData }),
+    ...(config.agent.manager === 'system' && { removeProjectData, removeLocalCopy }),
     traffic: () => proxy.traffic,
     linter: new QueuedLinter({ ...linterOptions, log }),
     self: {

@@ -67,7 +67,7 @@ export async function runMachineLoops(
     services.firewall?.run(updateMachine, stop),
     services.tunnel?.run(updateMachine, stop),
     files.run(updateMachine, stop),
-    watchMachineProblems(context, { ...services, agent: agent?.agent, updateMachine }, stop),
+    watchMachineProblems(context, { ...services, agent: agent?.agent, notes, updateMachine }, stop),
     agent?.run(stop),
     notes?.run(stop),
     member?.run(offlineStart, stop),

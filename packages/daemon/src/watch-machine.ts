@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { Agent } from '@muster/agent';
+import type { Agent, MachineNoteKeeper } from '@muster/agent';
 import { fetchServerTime } from '@muster/client';
 import { untilAborted } from '@muster/core';
 import {
@@ -9,7 +9,12 @@ import {
   readHaproxyVersion,
 } from '@muster/host';
 import type { MachineRecordUpdater } from '@muster/host';
-import { BackupSupervisor, listDiskImages, BackedUpUnitStartMarkers } from '@muster/data/machine';
+import {
+  BackupSupervisor,
+  DataCopyReporter,
+  listDiskImages,
+  BackedUpUnitStartMarkers,
+} from '@muster/data/machine';
 import { watchUfw } from '@muster/network';
 import type { MachineSelfReport } from '@muster/registry';
 import { fallbackAddress, watchForAddressLoss } from '@muster/membership';
@@ -24,13 +29,14 @@ import type { DaemonContext } from './daemon-context.ts';
 interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
   readonly api: DaemonApi;
   readonly agent: Pick<Agent, 'unitData'> | undefined;
+  readonly notes: Pick<MachineNoteKeeper, 'pins'> | undefined;
   readonly updateMachine: MachineRecordUpdater;
 }
 
 /** Publishes problems with this machine's disks, backups, clock, address and ufw, until the signal aborts. */
 export async function watchMachineProblems(
   { running, registry, knownStore, leaseStore, status, clock, log }: DaemonContext,
-  { api, agent, member, health, updateMachine }: WatchOptions,
+  { api, agent, notes, member, health, updateMachine }: WatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const disks = {
@@ -68,7 +74,15 @@ export async function watchMachineProblems(
     const shared = { clock, log, onChange: updateMachine };
     const openView = () => registry.units.cluster();
     const backups = new BackupSupervisor({ ...shared, machine: running.machine.id, openView });
-    watches.push(watchUfw(shared, signal), backups.run(signal));
+    const copies = new DataCopyReporter({
+      machine: () => running.machine,
+      units: registry.units,
+      notedPins: () => notes?.pins ?? [],
+      unitData: data.unitData,
+      clock,
+      log,
+    });
+    watches.push(watchUfw(shared, signal), backups.run(signal), copies.run(signal));
   }
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {

@@ -186,6 +186,7 @@ export type OrderRetryBody = BodyOf<typeof routes.orderRetryResponse>;
 export type DataBackupsBody = BodyOf<typeof data.dataBackupsResponse>;
 export type LeftDataBody = BodyOf<typeof data.leftDataResponse>;
 export type MetadataPlanBody = BodyOf<typeof data.metadataPlanResponse>;
+export type DataCopiesBody = BodyOf<typeof data.dataCopiesResponse>;
 export type DataOperationsBody = BodyOf<typeof data.dataOperationsResponse>;
 export type DataOperationBody = DataOperationsBody['operations'][number];
 export type DataOperationRequest = BodyOf<typeof data.dataOperationRequest>;

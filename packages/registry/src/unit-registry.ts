@@ -113,6 +113,8 @@ export class EtcdUnitRegistry implements UnitRegistry {
     this.bundles = new EtcdBundleRegistry({ keys, read: this.#readTrusted.bind(this), write: one });
     this.history = options.history;
     this.dataOperations = {
+      hasMachineData: async (machine) =>
+        (await this.#readTrusted([keys.machineData(machine)])).size > 0,
       writeMachineData: (machine, data, expect) =>
         one(recordWrite(keys.machineData(machine), expect, data, encodeMachineData)),
       write: (unit, operation, expect) =>

@@ -49,6 +49,11 @@ export class MachineNoteKeeper {
     this.#notes = this.#saved = this.#published = options.saved ?? noNotes;
   }
 
+  /** The pins of the units whose data this machine has, or has had. */
+  get pins(): readonly PinNote[] {
+    return this.#notes.homes;
+  }
+
   /** Runs until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { registry, clock, log } = this.#options;

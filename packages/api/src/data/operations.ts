@@ -4,9 +4,13 @@ import {
   requestDataOperation,
   withoutOperationOf,
 } from '@muster/control/data/request-operation';
-import { requestDataUndo } from '@muster/control/data/request-undo';
+import { removeDataCopy, removeLocalDataCopy } from '@muster/control/data/remove-copy';
+import { requestDataUndo, requestGoBackToCopy } from '@muster/control/data/request-undo';
 import {
   backedUpDirectories,
+  allDataCopies,
+  defaultSnapshotOf,
+  effectiveDataOperation,
   backupUnitsOf,
   canUndoDataRestore,
   currentBackupFaults,
@@ -19,14 +23,16 @@ import {
   wayBackOf,
 } from '@muster/core';
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
-import type { DataBackupsBody, DataOperationBody } from '@muster/protocol';
+import type { DataBackupsBody, DataCopiesBody, DataOperationBody } from '@muster/protocol';
 import {
+  dataCopyQuery,
   dataOperationCancelQuery,
   dataOperationQuery,
   dataOperationRequest,
   dataRestoreQuery,
 } from '@muster/protocol/schemas/data-schemas';
 import { addAuditFields } from '../http/audit.ts';
+import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { snapshotGetOperation } from '../lists/list-handlers.ts';
 import { readValidJson, validateQuery } from '../v1/check-body.ts';
@@ -138,10 +144,100 @@ export const dataOperations = defineOperations({
       },
     },
   },
+  '/v1/data-copies': {
+    GET: snapshotGetOperation(
+      "Lists the copies of units' data that moves and restores have left on the machines.",
+      (snapshot, _, context) => renderCopies(snapshot, context.clock.now()),
+    ),
+  },
+  '/v1/units/{name}/data-copy': {
+    POST: {
+      changesUnits: true,
+      summary: "Asks the leader to go back to a copy, and to set the unit's present data aside.",
+      query: dataCopyQuery,
+      errors: [
+        'conflict',
+        'machine-unreachable',
+        'not-found',
+        'not-now',
+        'older-version',
+        'store-full',
+      ],
+      handle: async (exchange, context) => {
+        const writer = writeContextOf(exchange, context);
+        const { revision, operation } = await requestGoBackToCopy(
+          writer,
+          unitNameInPath(exchange),
+          copyInQuery(exchange),
+        );
+        return { revision, operation: operation && renderOperation(operation) };
+      },
+    },
+    DELETE: {
+      summary: 'Deletes a copy, unless a unit or an unfinished operation may need it.',
+      query: dataCopyQuery,
+      errors: [
+        'conflict',
+        'machine-unreachable',
+        'not-found',
+        'not-now',
+        'older-version',
+        'refused',
+        'restore-held',
+      ],
+      handle: async (exchange, context) => {
+        const copy = copyInQuery(exchange);
+        await removeDataCopy(
+          { ...context, signal: exchange.signal },
+          unitNameInPath(exchange),
+          copy,
+        );
+        return { copy };
+      },
+    },
+  },
+  '/v1/local/units/{name}/data-copy': {
+    DELETE: {
+      roles: ['server'],
+      worksOnWorkers: true,
+      summary: 'Deletes a copy on this machine, after the same checks.',
+      query: dataCopyQuery,
+      errors: ['conflict', 'not-found', 'not-now', 'older-version', 'refused', 'restore-held'],
+      handle: async (exchange, context) => {
+        const copy = copyInQuery(exchange);
+        await removeLocalDataCopy(context, unitNameInPath(exchange), copy);
+        return { copy };
+      },
+    },
+  },
 });
+
+function copyInQuery({ req, query }: HttpExchange): string {
+  const { copy } = validateQuery(dataCopyQuery, query);
+  addAuditFields(req, { copy });
+  return copy;
+}
+
+function renderCopies(snapshot: ClusterSnapshot, now: number): DataCopiesBody {
+  const copies = allDataCopies(snapshot).map((copy) => {
+    const { unit, id, kind, machine, hostname, paths, writtenAt, bytes } = copy;
+    const state = { reachable: copy.isReachable, complete: copy.isComplete };
+    const price = `Going back sets the unit's present data aside.`;
+    return { unit, id, kind, machine, hostname, ...state, paths, writtenAt, bytes, price };
+  });
+  const snapshots = [...new Set(copies.map(({ unit }) => unit))].flatMap((unit) => {
+    const latest = defaultSnapshotOf(snapshot, unit, now);
+    return latest.kind === 'known' ? { unit, id: latest.id, at: latest.at } : [];
+  });
+  return { revision: snapshot.revision, copies, snapshots };
+}
 
 function renderOperation(operation: DataOperation): DataOperationBody {
   const { unit, kind, requestedAt, origin, to, phase, units, launched, oldData } = operation;
+  const canUndo = canUndoDataRestore(operation);
+  const { original, origin: restoreOrigin } = canUndo
+    ? effectiveDataOperation(operation)
+    : operation;
   return {
     unit,
     kind,
@@ -159,9 +255,11 @@ function renderOperation(operation: DataOperation): DataOperationBody {
     loaded: operation.loaded,
     oldData,
     ...(operation.isUndo && { undo: true }),
-    ...(operation.original && { oldDataOn: operation.original.machine }),
+    ...(original && { oldDataOn: original.machine }),
+    ...(operation.original?.copy !== undefined && { copy: operation.original.copy }),
     ...(operation.hasStartFailed && { startFailed: true }),
-    ...(canUndoDataRestore(operation) && { canUndo: true }),
+    ...(canUndo && { canUndo }),
+    ...(canUndo && restoreOrigin.at !== undefined && { restoredAt: restoreOrigin.at }),
     messages: operation.messages,
     bytes: operation.bytes ?? null,
     waitsFor: operation.waitsFor ?? null,

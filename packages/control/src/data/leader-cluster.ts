@@ -14,7 +14,7 @@ import { waitForUnits } from '../units/wait.ts';
 import { writeUnits } from '../units/write-units.ts';
 import type { ClaimedOperation } from './claimed-operation.ts';
 import type { DataMachines } from './machines.ts';
-import { planDataRestore } from './plan-data-restore.ts';
+import { planDataRestore, planWayBack } from './plan-data-restore.ts';
 import { forWayBack, storedUnitFile, withoutOperationOf } from './request-operation.ts';
 
 export interface DataOperationContext
@@ -44,15 +44,12 @@ export function leaderCluster(task: OperationTask): DataCluster {
     pins: async () => [...view.snapshot().pins].map(([unit, { machine }]) => ({ unit, machine })),
     dataMovePlan: async (name, machine) =>
       planDataMove(withoutOwnRecord(), explainer, { name, machine }),
-    dataRestorePlan: async (name, machine) =>
-      planDataRestore(
-        machine === operation.record.original?.machine
-          ? forWayBack(view.snapshot(), operation.record)
-          : withoutOwnRecord(),
-        explainer,
-        name,
-        machine,
-      ),
+    dataRestorePlan: async (name, machine) => {
+      const { original } = operation.record;
+      return machine === original?.machine
+        ? planWayBack(forWayBack(view.snapshot(), operation.record), explainer, name, original)
+        : planDataRestore(withoutOwnRecord(), explainer, name, machine);
+    },
     writeUnits: async (requests) => {
       const results = await operation.write((units) =>
         writeUnits({ ...context, units, isDataOperation: true }, requests, originOf(task)),

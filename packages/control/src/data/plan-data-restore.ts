@@ -5,11 +5,12 @@ import {
   dataMoveHelperPrefix,
   dataOutside,
   diskImageOf,
+  keptDirectoriesOf,
   NotFoundError,
   optionValues,
   unitsTiedTo,
 } from '@muster/core';
-import type { ClusterSnapshot, PlacementExplainer } from '@muster/core';
+import type { ClusterSnapshot, OriginalData, PlacementExplainer } from '@muster/core';
 import { unitAppliedAt } from '@muster/core/recovery';
 import type { DataRestorePlanBody } from '@muster/protocol';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
@@ -28,12 +29,36 @@ export function planDataRestore(
   name: string,
   wish: string | undefined,
 ): DataRestorePlanBody {
-  const policy = currentFactsOf(snapshot, name).backup;
-  if (policy === null) throw new NotFoundError(`there is no unit "${name}" with Backup=`);
+  if (currentFactsOf(snapshot, name).backup === null)
+    throw new NotFoundError(`there is no unit "${name}" with Backup=`);
   assertFeatureSupported(snapshot, 'unitData');
-  const units = unitsTiedTo(snapshot, name);
   const directories = backedUpDirectories(snapshot, name);
   if (directories.length === 0) refuse('the job of the backup is missing; see musterctl status');
+  return planReplacement(snapshot, explainer, { name, directories }, wish);
+}
+
+/** Plans the return to older data. A listed copy needs no `Backup=`. */
+export function planWayBack(
+  snapshot: ClusterSnapshot,
+  explainer: PlacementExplainer,
+  name: string,
+  { machine, copy }: OriginalData,
+): DataRestorePlanBody {
+  if (copy === undefined) return planDataRestore(snapshot, explainer, name, machine);
+  if (!snapshot.units.has(name))
+    throw new NotFoundError(`unit "${name}" does not exist: apply it first`);
+  if (!currentFactsOf(snapshot, name).isSticky) refuse(`${name} lacks Sticky=yes`);
+  const directories = keptDirectoriesOf(snapshot, name);
+  return planReplacement(snapshot, explainer, { name, directories }, machine);
+}
+
+function planReplacement(
+  snapshot: ClusterSnapshot,
+  explainer: PlacementExplainer,
+  { name, directories }: { readonly name: string; readonly directories: string[] },
+  wish: string | undefined,
+): DataRestorePlanBody {
+  const units = unitsTiedTo(snapshot, name);
   const isMoving = (helper: string): boolean =>
     helper.startsWith(dataMoveHelperPrefix) &&
     optionValues(currentFileOf(snapshot, helper), 'X-Move', 'Unit').includes(name);
@@ -67,7 +92,7 @@ export function planDataRestore(
     omitted: dataOutside(snapshot, units, directories),
     finishedJobs: finishedJobsBeside(snapshot, name),
     images: units.flatMap((unit) => diskImageOf(currentFileOf(snapshot, unit), unit) ?? []),
-    restoreCommand: policy.restoreCommand,
+    restoreCommand: currentFactsOf(snapshot, name).backup?.restoreCommand ?? null,
   };
 }
 

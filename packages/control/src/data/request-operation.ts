@@ -2,6 +2,7 @@ import {
   canCancelDataOperation,
   currentFileOf,
   dataOperationCommand,
+  effectiveDataOperation,
   InvalidInputError,
   machinesTooOldFor,
   messageOf,
@@ -12,6 +13,7 @@ import type {
   DataOperation,
   DataOperationState,
   OriginalData,
+  PreviousRestore,
 } from '@muster/core';
 import { clientHelperName, inheritedState, initialState, parseClientHelper } from '@muster/data';
 import type { StoredUnitFile } from '@muster/data';
@@ -91,6 +93,7 @@ export async function requestDataOperation(
     return storeOperation(writer, {
       ...state,
       skipsStartCheck: skipsStartCheck || undefined,
+      previous: previousRestore(stored),
       origin: writer.origin,
       requestedAt: revision,
       timeoutMs,
@@ -98,6 +101,18 @@ export async function requestDataOperation(
       modRevision: stored?.modRevision ?? 0,
     });
   });
+}
+
+/** Returns the value of `previous` for the operation that replaces the stored one. */
+export function previousRestore(stored: DataOperation | undefined): PreviousRestore | undefined {
+  if (stored?.phase !== 'over') return stored?.previous;
+  const {
+    unit: _unit,
+    modRevision: _revision,
+    previous: _previous,
+    ...last
+  } = effectiveDataOperation(stored);
+  return last.kind === 'restore' ? { ...last, messages: [] } : undefined;
 }
 
 function planMove(

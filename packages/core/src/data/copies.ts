@@ -1,5 +1,6 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { FoundDirectory, MachineData } from '../model/data-copy.ts';
+import { isPlainDataPath } from '../options/disk-max.ts';
 import { podmanVolumePath } from '../quadlet/mounts.ts';
 import { backedUpDirectories } from './backup-job.ts';
 import {
@@ -10,6 +11,8 @@ import {
   publicStatePath,
   unitsTiedTo,
 } from './directories.ts';
+
+export { goBackCommand, removeCopyCommand } from '../model/data-copy.ts';
 
 /**
  * - `moved`: a move has renamed it on the machine that the unit has left.
@@ -42,16 +45,6 @@ export interface DataCopy {
   readonly writtenAt: number | null;
   readonly measuredAt: number | null;
   readonly bytes: number | null;
-}
-
-type CopyOfUnit = Pick<DataCopy, 'unit' | 'id'>;
-
-export function goBackCommand({ unit, id }: CopyOfUnit): string {
-  return `musterctl data use-copy ${unit} ${id}`;
-}
-
-export function removeCopyCommand({ unit, id }: CopyOfUnit): string {
-  return `musterctl data remove-copy ${unit} ${id}`;
 }
 
 /** Returns the copies of a unit's data. The last written comes first, and unmeasured ones before it. */
@@ -88,14 +81,15 @@ export function allDataCopies(snapshot: ClusterSnapshot): DataCopy[] {
 
 /** Returns the directories that moves and restores of a unit act on, also after it is destroyed. */
 export function keptDirectoriesOf(snapshot: ClusterSnapshot, unit: string): string[] {
-  if (!snapshot.units.has(unit)) return (snapshot.pins.get(unit)?.data ?? []).map(pathOfData);
+  if (!snapshot.units.has(unit))
+    return (snapshot.pins.get(unit)?.data ?? []).map(pathOfData).filter(isPlainDataPath);
 
   const paths = unitsTiedTo(snapshot, unit).flatMap((name) => {
     const { isSticky, dataToKeep } = currentFactsOf(snapshot, name);
     const own = isSticky || dataToKeep.length > 0 ? dataDirectoriesOf(snapshot, name) : [];
     return [...own, ...backedUpDirectories(snapshot, name)];
   });
-  return outermostPaths(paths);
+  return outermostPaths(paths.filter(isPlainDataPath));
 }
 
 /** Returns a unit that runs on a machine or is pinned to it, and has data in or around a path. */

@@ -211,6 +211,7 @@ interface BackupStorageRegistry {
 }
 
 interface DataOperationRegistry {
+  hasMachineData(machine: string): Promise<boolean>;
   /** Writes what a machine has found on its disks, or removes the record if `data` is null. */
   writeMachineData(
     machine: string,

@@ -31,3 +31,16 @@ export interface MachineData {
   readonly directories: readonly FoundDirectory[];
   readonly modRevision: Revision;
 }
+
+interface CopyOfUnit {
+  readonly unit: string;
+  readonly id: string;
+}
+
+export function goBackCommand({ unit, id }: CopyOfUnit): string {
+  return `musterctl data use-copy ${unit} ${id}`;
+}
+
+export function removeCopyCommand({ unit, id }: CopyOfUnit): string {
+  return `musterctl data remove-copy ${unit} ${id}`;
+}

@@ -1,3 +1,4 @@
+import { goBackCommand } from './data-copy.ts';
 import type { Origin, Revision } from './unit.ts';
 
 /**
@@ -36,6 +37,8 @@ export interface SnapshotSource {
 /** Where the units had their data before an operation. */
 export interface OriginalData {
   readonly machine: string;
+  /** The id of the `DataCopy` that `musterctl data use-copy` goes back to. */
+  readonly copy?: string | undefined;
   /**
    * The lines of the step `identify`, by which the directories are found again under any name. A
    * restore stores them before it renames a directory on that machine.
@@ -56,6 +59,8 @@ export interface DataOperationState {
   readonly to: string;
   /** The full id of the snapshot that is restored, or `empty`. */
   readonly snapshot?: string | undefined;
+  /** When that snapshot was taken, in ms since the epoch. */
+  readonly snapshotAt?: number | undefined;
   readonly source?: SnapshotSource | undefined;
   /** A restore goes on without the files that cannot be read. */
   readonly isPartial?: true | undefined;
@@ -80,12 +85,17 @@ export interface DataOperationState {
   readonly stopRevision?: Revision | undefined;
   /** The progress of the return to `original`. Once it is `done`, the units may write to those data. */
   readonly wayBack?: 'begun' | 'done' | undefined;
-  /** The operation is `musterctl data undo`, and only returns to the `original` of a restore. */
+  /** The operation is `musterctl data undo` or `data use-copy`, and only returns to `original`. */
   readonly isUndo?: true | undefined;
   /** The units have not come up, and stay launched with the data that the operation has given them. */
   readonly hasStartFailed?: true | undefined;
   /** The operation ends as soon as the units are launched. */
   readonly skipsStartCheck?: true | undefined;
+  /**
+   * The restore whose record this one has replaced. It counts again if this operation is refused or
+   * undone. A restore drops it when it begins to replace the data.
+   */
+  readonly previous?: PreviousRestore | undefined;
   /** How often the units have been stopped. */
   readonly attempts: number;
   readonly error?: string | undefined;
@@ -118,16 +128,21 @@ export function canCancelDataOperation({ kind, phase }: DataOperationState): boo
   return phase === 'copying' || (kind === 'move' && phase === 'stopped');
 }
 
-/** Whether this is a restore that has ended, and whose old data `musterctl data undo` can return to. */
-export function canUndoDataRestore({
-  kind,
-  result,
-  phase,
-  original,
-  wayBack,
-}: DataOperation): boolean {
-  const isBack = wayBack === 'done' && phase === 'over';
-  return kind === 'restore' && result !== undefined && original !== undefined && !isBack;
+export type PreviousRestore = Omit<DataOperation, 'unit' | 'modRevision' | 'previous'>;
+
+/** Returns the restore before an operation that has come to nothing, and otherwise the operation. */
+export function effectiveDataOperation(latest: DataOperation): DataOperation {
+  const { unit, modRevision, previous, phase, result } = latest;
+  const isVoid = phase === 'over' && (result === 'failed' || result === 'canceled');
+  return isVoid && previous !== undefined ? { ...previous, unit, modRevision } : latest;
+}
+
+/** Whether a restore has ended, and `musterctl data undo` can return to its old data. */
+export function canUndoDataRestore(latest: DataOperation): boolean {
+  const { kind, result, phase, original, wayBack } = effectiveDataOperation(latest);
+  if (kind !== 'restore' || result === undefined || original === undefined) return false;
+  if (phase !== 'over') return true;
+  return original.copy === undefined ? wayBack !== 'done' : wayBack === 'begun';
 }
 
 /** Returns the machine on which the units are going to start. */
@@ -142,10 +157,12 @@ export function dataOperationCommand(
     unit,
     snapshot,
     isUndo,
-  }: Pick<DataOperationState, 'kind' | 'unit' | 'snapshot' | 'isUndo'>,
+    original,
+  }: Pick<DataOperationState, 'kind' | 'unit' | 'snapshot' | 'isUndo' | 'original'>,
   target: string,
 ): string {
   if (kind === 'move') return `musterctl move --with-data ${unit} ${target}`;
+  if (isUndo && original?.copy !== undefined) return goBackCommand({ unit, id: original.copy });
   if (isUndo) return `musterctl data undo ${unit}`;
   return `musterctl data restore ${snapshot === 'empty' ? '--empty ' : ''}${unit}`;
 }

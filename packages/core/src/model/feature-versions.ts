@@ -66,6 +66,7 @@ const firstVersions = {
   closedEtcdPort: 23,
   wildcardRoutes: 23,
   routeOnly: 23,
+  dataCopies: 24,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -63,8 +63,9 @@ export interface Capacity {
  * - 21: `data-operation/<unit>`, `RouteAlert=` in routes, failovers in placements, and the packages of `setup`
  * - 23: `source` in `project/<name>`, `original` and `wayBack` in `data-operation/<unit>`, `closesEtcd` in `firewall`,
  *   `isRouteOnly` in routes
+ * - 24: `machine-data/<machine>`, and `copy` and `previous` in `data-operation/<unit>`
  */
-export const recordVersion = 23;
+export const recordVersion = 24;
 
 /**
  * The presence of a machine, stored under `machine/<id>`. The machine writes it on its lease, so

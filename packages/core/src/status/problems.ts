@@ -12,6 +12,7 @@ import {
   findOverdueDataBackups,
   findUnfinishedDataRestores,
 } from './data-problems.ts';
+import { findNewerDataCopies, withCopiesOnDisk } from './data-copy-problems.ts';
 import { withDataOperations } from './data-operation-problems.ts';
 import { findFailedChanges } from './rolling-update-problems.ts';
 import {
@@ -129,12 +130,14 @@ const finders = {
     return { title: 'etcd refuses to be compacted', why, remedy: compactionRemedy };
   },
   'database-full': findFullDatabases,
-  'disk-low': (evidence) => [findLowDisks(evidence), findLowDataDisks(evidence)].flat(),
+  'disk-low': withCopiesOnDisk((evidence) =>
+    [findLowDisks(evidence), findLowDataDisks(evidence)].flat(),
+  ),
   'update-stopped': findHaltedOsUpdates,
   'packages-stopped': findStoppedPackageRollouts,
   'machine-stray': findUnrestoredMachines,
   'machine-absent': findAbsentMachines,
-  'disk-unwritable': findUnwritableDisks,
+  'disk-unwritable': withCopiesOnDisk(findUnwritableDisks),
   'firewall-failing': findFailingFirewalls,
   'encryption-failing': findFailingTunnels,
   'ufw-drops-proxy': findProxiesBehindUfw,
@@ -214,6 +217,7 @@ const finders = {
   'data-backup-failed': findFailedDataBackups,
   'data-backup-overdue': findOverdueDataBackups,
   'data-start-unchecked': findUncheckedStarts,
+  'data-copy-newer': findNewerDataCopies,
   'files-few-copies': findUnderReplicatedBundles,
   'certificate-expiring': findExpiringMachineCerts,
   'token-expiring': findExpiringTokens,

@@ -5,3 +5,5 @@ export { openUnitDataHost } from './unit-data-host.ts';
 export { openStorageProbe } from './ask-storage.ts';
 export { BackedUpUnitStartMarkers } from './start-markers.ts';
 export { removeProjectData } from './remove-project-data.ts';
+export { DataCopyReporter } from './copy-reporter.ts';
+export { removeLocalCopy } from './local-copies.ts';

@@ -32,7 +32,7 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
       if (this.state.isInstalled) await this.#loadNewData(target, await this.#plan());
       else await this.#replace(target);
       // Once the next phase is stored, the units start with whatever a power cut has left of the data.
-      await target.run('sync', []);
+      await target.run('sync', this.state.paths);
       const fingerprints = await this.takeFingerprints((await this.#plan()).directories);
       await this.#undoEarlyStarts();
       await host.save({ phase: 'starting', fingerprints });
@@ -82,18 +82,38 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
 
   /** Unlike after a failure, the user has agreed to give up what the units have written since. */
   async #undo(): Promise<void> {
+    if (this.state.wayBack === undefined) await this.#identifyCopy();
     const { original, wayBack } = this.state;
     if (original === undefined) throw new CommandFailedError('there are no old data');
 
     if (wayBack === undefined) {
       const plan = await this.#planWayBack(original);
       this.#assertSameDirectories(original, plan);
-      await this.beginSwitch(this.#desiredStates(plan));
+      await this.beginSwitch({ ...this.#desiredStates(plan), previous: undefined });
       await this.host.save({ phase: 'reverting', wayBack: 'begun' });
     }
     await this.#goBack(original);
     await this.#leaveTarget(original);
     await this.finishStart(original.machine);
+  }
+
+  /** A copy that is `left` has its usual names, and so needs no identities. */
+  async #identifyCopy(): Promise<void> {
+    const { original, units } = this.state;
+    const name = original?.copy?.split(':').at(-1) ?? 'left';
+    if (original === undefined || name === 'left' || original.identities !== undefined) return;
+
+    const home = await this.machine(original.machine);
+    const { directories } = await this.#plan(original.machine);
+    const identities = linesOf(await home.run('identify-copy', [name, ...directories]));
+    if (!hasData(identities))
+      throw new CommandFailedError(`${home.hostname} no longer has the copy ${name}`);
+
+    const markers = [
+      ...(original.markers ?? []),
+      ...linesOf(await home.run('list-markers', units)),
+    ];
+    await this.host.save({ original: { ...original, identities, markers } });
   }
 
   /** A directory that has left the backup since the restore may belong to a unit that runs on. */
@@ -152,13 +172,13 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
   }
 
   /** @throws unless the machine responds, still has the old data, and can take the units */
-  async #planWayBack({ machine, identities }: OriginalData): Promise<DataRestorePlanBody> {
+  async #planWayBack({ machine, identities, copy }: OriginalData): Promise<DataRestorePlanBody> {
     const home = await this.machine(machine);
     const plan = await this.#plan(machine);
     if (identities !== undefined) await home.run('assert-kept', identities);
     else if (!hasData(await this.#identify(home, plan)))
       throw new CommandFailedError(`${home.hostname} has no data of ${this.state.unit}`);
-    else if (machine !== this.state.to && (await this.#isGuarded(home)))
+    else if ((machine !== this.state.to || copy !== undefined) && (await this.#isGuarded(home)))
       throw new CommandFailedError(`an earlier restore on ${home.hostname} is incomplete`);
     return plan;
   }
@@ -214,7 +234,7 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
     const directories =
       snapshot === null ? [] : matchSnapshot(snapshot, first, this.state).directories;
     const paths = snapshot === null ? first.directories : directories.map(({ path }) => path);
-    await host.save({ paths });
+    await host.save({ paths, snapshotAt: snapshot?.at });
     const sizes = [snapshot?.bytes ?? 0, snapshot?.usedBytes ?? 0];
     await target.run('prepare', [...sizes.map((bytes) => `${Math.ceil(bytes / 1024)}`), ...paths]);
     if (snapshot !== null) await this.#download(target, snapshot, directories);
@@ -227,7 +247,7 @@ export class DataRestore extends DataProcedure<DataRestoreStep> {
       await host.save({ original: undefined });
 
     await this.countAttempt();
-    await this.beginSwitch(this.#desiredStates(plan));
+    await this.beginSwitch({ ...this.#desiredStates(plan), previous: undefined });
     const { from } = plan;
     if (from !== null && from.id !== plan.machine)
       await host.say(`The newer data stay on ${from.hostname}, in ${plan.directories.join(', ')}.`);

@@ -42,5 +42,8 @@ function inheritedOriginal({
 }: DataOperationState): OriginalData | undefined {
   // The units may have written to the restored data, so the old ones are no longer the newest.
   if (phase === 'starting') return undefined;
-  return original && wayBack === 'done' ? { machine: original.machine } : original;
+  if (original === undefined) return undefined;
+  if (wayBack === 'done') return { machine: original.machine };
+  // A copy that the units have not reached is not what they had before, and stays listed.
+  return original.copy === undefined ? original : undefined;
 }

@@ -206,6 +206,33 @@ locate_data() {
   fi
 }
 
+# While this link exists, the data beside it are half restored or half removed.
+incomplete_marker() {
+  sibling_path .muster-incomplete- "$1"
+}
+
+mark_incomplete() {
+  local marker
+  marker=$(incomplete_marker "$1")
+  # A link needs no block of a full disk, and is never created through another link.
+  [[ -L $marker ]] || ln -sT incomplete "$marker"
+  sync -f "$(dirname "$marker")"
+}
+
+# Prints how the paths begin at which the replaced data of a directory are kept.
+replaced_prefix() {
+  local path=$1
+  if is_volume "$path"; then
+    # "podman volume rm" would delete them inside the volume's directory.
+    path=/var/lib/containers/storage/$(volume_name "$path")
+  fi
+  echo "$path.replaced-"
+}
+
+unmark_incomplete() {
+  rm -f "$(incomplete_marker "$1")"
+}
+
 # Removes systemd's link and empty directories from both paths of a state directory.
 vacate() {
   local directory=$1 path
@@ -215,6 +242,7 @@ vacate() {
     else
       remove_mount_point "$path"
     fi
+    unmark_incomplete "$path"
   done
 }
 

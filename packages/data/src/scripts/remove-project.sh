@@ -22,7 +22,7 @@ flock 9
 systemctl stop "${PROJECT}[.]service" {,muster-run-}"$PROJECT-*" "muster-run-build_${PROJECT}_*"
 
 for parent in /var/{lib,cache,log}{/private,}; do
-  for path in "$parent"/{,.muster-{disk,draft,move,restore}-}"$PROJECT"{,-*,.moved-*,.replaced-*}; do
+  for path in "$parent"/{,.muster-{disk,draft,incomplete,move,restore}-}"$PROJECT"{,-*,.moved-*,.replaced-*}; do
     remove_path "$path"
   done
 done

@@ -28,6 +28,7 @@ export const dataRestoreSteps = [
   'discard',
   'is-guarded',
   'identify',
+  'identify-copy',
   'assert-kept',
   'put-back',
   'list-markers',

@@ -29,16 +29,6 @@ remove_work_directories() {
   done
 }
 
-# Prints how the paths begin at which the replaced data of a directory are kept.
-replaced_prefix() {
-  local path=$1
-  if is_volume "$path"; then
-    # "podman volume rm" would delete them inside the volume's directory.
-    path=/var/lib/containers/storage/$(volume_name "$path")
-  fi
-  echo "$path.replaced-"
-}
-
 # Frees one path of a directory. Prints the new path of its data, if it has any.
 clear_path() {
   local path=$1 replaced
@@ -52,9 +42,13 @@ clear_path() {
     while [[ -e $replaced ]]; do
       replaced+=-2
     done
+    if [[ -L $(incomplete_marker "$path") ]]; then
+      mark_incomplete "$replaced"
+    fi
     set_aside "$path" "$replaced"
     echo "$replaced"
   fi
+  unmark_incomplete "$path"
 }
 
 # Prints the inode and the birth time of a directory or an image, which no rename changes.
@@ -70,16 +64,22 @@ identity_of() {
   stat -c %i.%W "$path"
 }
 
-# Prints where the data are now that once had this path and identity.
+# Prints where the data are now that once had this path and identity. Some file systems change
+# inodes at a reboot, so the birth time is enough if no other candidate has the same.
 find_original() {
-  local identity=$1 path=$2 candidate
-  for candidate in "$path" "$(replaced_prefix "$path")"*; do
-    if [[ $(identity_of "$candidate") == "$identity" ]]; then
+  local identity=$1 path=$2 birth=${1#*.} candidate found
+  local -a same_birth=()
+  for candidate in "$path" "$(replaced_prefix "$path")"* "$path".moved-*; do
+    found=$(identity_of "$candidate")
+    if [[ $found == "$identity" ]]; then
       echo "$candidate"
       return
+    elif [[ $birth != 0 && ${found#*.} == "$birth" ]]; then
+      same_birth+=("$candidate")
     fi
   done
-  fail "the old data of $path are gone"
+  ((${#same_birth[@]} == 1)) || fail "the old data of $path are gone"
+  echo "${same_birth[0]}"
 }
 
 report_size_forever() {
@@ -223,10 +223,22 @@ step_set_aside() {
 step_install() {
   local directory
   for directory in "$@"; do
+    mark_incomplete "$directory"
     relocate "$(work_directory "$directory")/data" "$directory"
     sync -f "$(dirname "$directory")"
     remove_work_directories "$directory"
   done
+}
+
+# The restored data are complete now, including a dump that was loaded into them.
+step_sync() {
+  local directory
+  sync
+  for directory in "$@"; do
+    unmark_incomplete "$(public_path "$directory")"
+    unmark_incomplete "$(private_path "$directory")"
+  done
+  sync
 }
 
 # Takes units.
@@ -274,7 +286,27 @@ step_identify() {
 
   for directory in "$@"; do
     for path in "$(public_path "$directory")" "$(private_path "$directory")"; do
+      # Whoever has ended a restore by force and removed its guard has accepted these data.
+      unmark_incomplete "$path"
       identity=$(identity_of "$path")
+      echo "$identity $path"
+    done
+  done
+}
+
+# Takes the name of a copy, such as moved-ID, before the directories. Prints lines like "identify".
+step_identify_copy() {
+  local name=$1 directory path copy identity
+  shift
+  for directory in "$@"; do
+    assert_plain_directory "$directory"
+    for path in "$(public_path "$directory")" "$(private_path "$directory")"; do
+      copy=$path.$name
+      if [[ $name == replaced-* ]]; then
+        copy=$(replaced_prefix "$path")${name#replaced-}
+      fi
+      [[ ! -L $(incomplete_marker "$copy") ]] || fail "$copy is incomplete"
+      identity=$(identity_of "$copy")
       echo "$identity $path"
     done
   done
@@ -282,9 +314,11 @@ step_identify() {
 
 # Takes the lines of the step "identify".
 step_assert_kept() {
-  local line
+  local line original
   for line in "$@"; do
-    [[ $line == 'none '* ]] || find_original "${line%% *}" "${line#* }" >/dev/null
+    [[ $line != 'none '* ]] || continue
+    original=$(find_original "${line%% *}" "${line#* }")
+    [[ ! -L $(incomplete_marker "$original") ]] || fail "$original is incomplete"
   done
 }
 
@@ -300,6 +334,9 @@ step_put_back() {
     else
       original=$(find_original "$identity" "$path")
       [[ $original != "$path" ]] || continue
+      if [[ ! -d $(dirname "$path") ]]; then
+        create_if_volume "$path" >/dev/null
+      fi
       clear_path "$path"
       put_back "$original" "$path"
     fi
@@ -319,11 +356,12 @@ case $STEP in
   set-aside) exclusively step_set_aside "$@" ;;
   install) exclusively step_install "$@" ;;
   mark-started) mark_started "$@" ;;
-  sync) sync ;;
+  sync) step_sync "$@" ;;
   release) exclusively step_release "$@" ;;
   discard) exclusively step_discard "$@" ;;
   is-guarded) step_is_guarded "$@" ;;
   identify) exclusively step_identify "$@" ;;
+  identify-copy) exclusively step_identify_copy "$@" ;;
   assert-kept) exclusively step_assert_kept "$@" ;;
   put-back) exclusively step_put_back "$@" ;;
   list-markers) list_markers "$@" ;;

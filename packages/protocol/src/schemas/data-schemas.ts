@@ -1,6 +1,7 @@
 import * as Type from '@sinclair/typebox';
 import {
   backupMethods,
+  dataCopyKinds,
   dataLosses,
   dataOperationKinds,
   dataOperationPhases,
@@ -152,6 +153,10 @@ const dataOperation = namedObject('DataOperation', {
       description: '`data-undo` can return to the data that this restore has replaced.',
     }),
   ),
+  restoredAt: optionalUint(
+    'With `canUndo`: when that restore was requested. An operation that came to nothing may have followed it.',
+  ),
+  copy: optionalString('The id of the copy that it goes back to.'),
   messages: stringList('The steps and warnings so far.'),
   bytes: nullableUint('How much the current step has transferred.'),
   waitsFor: nullableString('Why it makes no progress.'),
@@ -198,3 +203,39 @@ export const dataOperationCancelQuery = Type.Object({
     '`true`: ends it at once, and leaves the units and their data as they are.',
   ),
 });
+
+const dataCopy = namedObject('DataCopy', {
+  unit: Type.String(),
+  id: Type.String({
+    description: '`HOSTNAME:NAME`, which selects it among the copies of its unit.',
+  }),
+  kind: enumOf(dataCopyKinds, {
+    description: '`moved` by a move, `replaced` by other data, or `left` under its usual name.',
+  }),
+  machine,
+  hostname: Type.String(),
+  reachable: Type.Boolean(),
+  complete: Type.Boolean({ description: 'False if it is half restored or half removed.' }),
+  paths: stringList('Its directories and disk images.'),
+  writtenAt: nullableUint('When it was last modified, in ms since the epoch, once it is measured.'),
+  bytes: nullableUint('Its size on disk, once it is measured.'),
+  price: Type.String({ description: 'A sentence that says what going back to it gives up.' }),
+});
+
+export const dataCopiesResponse = snapshotResponse('DataCopies', {
+  copies: Type.Array(dataCopy),
+  snapshots: objectList(
+    'The snapshot that a restore takes, for the units with copies where it is known.',
+    {
+      unit: Type.String(),
+      id: Type.String(),
+      at: uint({ description: 'In ms since the epoch.' }),
+    },
+  ),
+});
+
+export const dataCopyQuery = Type.Object({
+  copy: Type.String({ maxLength: 400, description: 'An id from `/v1/data-copies`.' }),
+});
+
+export const dataCopyRemovedResponse = Type.Object({ copy: Type.String() });

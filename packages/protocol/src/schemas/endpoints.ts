@@ -263,6 +263,10 @@ export const endpoints = {
   },
   'DELETE /v1/units/{name}/data-operation': { response: data.dataOperationStoredResponse },
   'POST /v1/units/{name}/data-undo': { response: data.dataOperationStoredResponse },
+  'GET /v1/data-copies': { response: data.dataCopiesResponse },
+  'POST /v1/units/{name}/data-copy': { response: data.dataOperationStoredResponse },
+  'DELETE /v1/units/{name}/data-copy': { response: data.dataCopyRemovedResponse },
+  'DELETE /v1/local/units/{name}/data-copy': { response: data.dataCopyRemovedResponse },
 
   'GET /v1/timers': { response: timers.timersResponse },
   'GET /v1/routes': { response: routes.routesResponse },

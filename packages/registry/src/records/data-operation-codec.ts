@@ -1,17 +1,15 @@
 import { dataOperationKinds, dataOperationPhases, dataOperationResults } from '@muster/core';
-import type { DataOperation } from '@muster/core';
+import type { DataOperation, PreviousRestore } from '@muster/core';
 import * as field from './fields.ts';
 import { namedCodec } from './table-codec.ts';
 
-export const { encode: encodeDataOperation, parse: parseDataOperation } = namedCodec<
-  DataOperation,
-  'unit'
->('unit', {
+const fields: field.FieldReaderTable<PreviousRestore> = {
   kind: field.oneOf(dataOperationKinds),
   id: field.text,
   from: field.optional(field.text),
   to: field.text,
   snapshot: field.optional(field.text),
+  snapshotAt: field.optional(field.amount),
   source: field.optional(field.object({ unit: field.text, project: field.text })),
   isPartial: field.trueOrAbsent,
   phase: field.oneOf(dataOperationPhases),
@@ -24,6 +22,7 @@ export const { encode: encodeDataOperation, parse: parseDataOperation } = namedC
   original: field.optional(
     field.object({
       machine: field.text,
+      copy: field.optional(field.text),
       identities: field.optional(field.texts),
       markers: field.optional(field.texts),
     }),
@@ -46,4 +45,9 @@ export const { encode: encodeDataOperation, parse: parseDataOperation } = namedC
   waitsFor: field.optional(field.text),
   result: field.optional(field.oneOf(dataOperationResults)),
   endedAt: field.optional(field.amount),
-});
+};
+
+export const { encode: encodeDataOperation, parse: parseDataOperation } = namedCodec<
+  DataOperation,
+  'unit'
+>('unit', { ...fields, previous: field.optional(field.object(fields)) });

@@ -123,6 +123,8 @@ export const operandCompletionSources: Readonly<
   'data get': [[units(isPinned)], []],
   'data repair': [[units(isPinned)]],
   'data undo': [[units(isPinned)]],
+  'data use-copy': [[units(isPinned)], []],
+  'data remove-copy': [[units(isPinned)], []],
   'data backup': [[units(isPinned)]],
   'data restore': [[units(isPinned)]],
   reboot: [[machines]],

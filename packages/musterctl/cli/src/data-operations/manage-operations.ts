@@ -10,25 +10,33 @@ import { formatByteSize } from '@muster/cli-base/output/plain-text';
 import { formatTable } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';
 import { awaitOutcome } from './carry-out.ts';
+import { copyTable } from './data-copies.ts';
 import { followOperation } from './follow-operation.ts';
 
 /** Implements `musterctl data status`. */
 export async function listOperations(context: CommandContext): Promise<void> {
   const operations = await context.connect().dataOperations();
+  const copies = await context.connect().dataCopies();
   const nameOf = await hostnameResolver(context.connect());
   const rows = operations.map((each) =>
     [
       each.unit,
-      each.undo ? 'undo' : each.kind,
+      kindText(each),
       nameOf((each.undo && each.oldDataOn) || each.to),
       ageText(each.at, Date.now()),
       stateText(each),
     ].map(escapeControls),
   );
-  await context.printResult(operations, () =>
-    formatTable(['UNIT', 'KIND', 'TO', 'AGE', 'STATE'], rows, false),
-  );
+  await context.printResult(operations, () => [
+    ...formatTable(['UNIT', 'KIND', 'TO', 'AGE', 'STATE'], rows, false),
+    ...(copies?.copies.length ? ['', ...copyTable(copies)] : []),
+  ]);
   assertFreshResponse(context);
+}
+
+function kindText({ kind, undo, copy }: DataOperationBody): string {
+  if (copy !== undefined) return 'use-copy';
+  return undo ? 'undo' : kind;
 }
 
 function stateText({ phase, result, error, waitsFor, messages, bytes }: DataOperationBody): string {
@@ -101,7 +109,7 @@ export async function undoRestore(
       throw new CommandFailedError(`the old data of ${unit} are on ${home}, which ${reason}`);
     }
     terminal.printError(
-      `This will set aside all that ${unit} has written since its restore ${ageText(restore.at, Date.now())} ago.`,
+      `This will set aside all that ${unit} has written since its restore ${ageText(restore.restoredAt ?? restore.at, Date.now())} ago.`,
     );
     await confirm(terminal, options, `Stop ${unit}, and return to its old data on ${home}?`);
   }

@@ -4,7 +4,7 @@ import { formatByteSize } from '@muster/cli-base/output/plain-text';
 
 export interface DataRequest extends Pick<
   DataOperationState,
-  'kind' | 'unit' | 'to' | 'source' | 'isPartial' | 'isUndo'
+  'kind' | 'unit' | 'to' | 'source' | 'isPartial' | 'isUndo' | 'original'
 > {
   readonly snapshot?: string;
   readonly nameOf: (id: string) => string;

@@ -144,8 +144,11 @@ export const machineHelp = {
   },
   'data status': {
     details:
-      'It lists the latest operation of each unit, until a week after its end, or as long as it can be undone.',
-    examples: [['data status', 'shows how far they are, or why they have failed']],
+      'It lists the latest operation of each unit, until a week after its end, or as long as it can be undone. Below them are the copies that moves and restores have left on the machines, with the time since their last write. As JSON, it has the operations, or the copies with --copies.',
+    examples: [
+      ['data status', 'shows how far they are, or why they have failed'],
+      ['data status --copies -o json', 'lists the copies for a script'],
+    ],
   },
   'data cancel': {
     details:
@@ -156,6 +159,23 @@ export const machineHelp = {
     details:
       'It stops the units, renames their present data, and starts them with the data from before the restore, on the machine that has those. Nothing is deleted. It also ends a restore that has failed halfway.',
     examples: [['data undo wiki-db', 'takes back a restore of the wrong snapshot']],
+  },
+  'data use-copy': {
+    details:
+      'It stops the units, renames their present data, and starts them with the copy, on the machine that has it. Nothing is deleted, and the present data become another copy.',
+    examples: [
+      ['data use-copy wiki-db web1:left', 'goes back to the data on a machine that has returned'],
+    ],
+  },
+  'data remove-copy': {
+    details:
+      'It refuses a copy that a unit or an unfinished move or restore may need. After an interruption, "data status" lists the rest as incomplete, and the command removes that too.',
+    examples: [
+      [
+        'data remove-copy wiki-db web1:moved-20270101T120000Z',
+        'frees the room that a move has left in use',
+      ],
+    ],
   },
   servers: { examples: [['servers', 'shows which servers vote and respond']] },
   'servers list': {

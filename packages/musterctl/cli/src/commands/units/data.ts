@@ -8,6 +8,7 @@ import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { findMachine, machineArgHelp } from '@muster/cli-base/connection/find-machine';
 import { fetchBackupSecretName } from '../../data-operations/backup-secret.ts';
+import { listCopies, removeCopy, useCopy } from '../../data-operations/data-copies.ts';
 import { clusterIdentity, listSnapshots } from '../../data-operations/list-snapshots.ts';
 import type { RepositoryAccess } from '../../data-operations/list-snapshots.ts';
 import {
@@ -35,6 +36,11 @@ interface SnapshotOptions {
 
 interface ListOptions extends OutputOptions, SnapshotOptions {
   readonly legend?: boolean;
+}
+
+interface StatusOptions extends OutputOptions {
+  readonly operations?: boolean;
+  readonly copies?: boolean;
 }
 
 interface RestoreOptions extends ConfirmOptions, SnapshotOptions {
@@ -98,6 +104,7 @@ export function defineDataVerb(data: Command, context: CommandContext): void {
     );
   defineRepositoryVerbs(data, context);
   defineOperationVerbs(data, context);
+  defineCopyVerbs(data, context);
 }
 
 function defineRepositoryVerbs(data: Command, context: CommandContext): void {
@@ -136,14 +143,16 @@ async function namesBackup({ connect }: CommandContext, word: string): Promise<b
 function defineOperationVerbs(data: Command, context: CommandContext): void {
   data
     .command('status')
-    .description('show the latest moves with data and restores')
+    .description('show the latest moves with data and restores, and the copies that they have left')
+    .option('--copies', 'show only the copies')
     .option('--operations', 'show them even if a unit or project with Backup= is named "status"')
     .addOption(textFormatOption())
-    .action(async (options: OutputOptions & { readonly operations?: boolean }) =>
-      !options.operations && (await namesBackup(context, 'status'))
-        ? showSnapshots(context, 'status', options)
-        : listOperations(context),
-    );
+    .action(async (options: StatusOptions) => {
+      if (options.copies) return listCopies(context);
+      if (options.operations || !(await namesBackup(context, 'status')))
+        return listOperations(context);
+      return showSnapshots(context, 'status', options);
+    });
   data
     .command('cancel')
     .description('cancel a move with data or a restore')
@@ -170,6 +179,36 @@ function defineOperationVerbs(data: Command, context: CommandContext): void {
       if (await namesBackup(context, 'undo')) return showSnapshots(context, 'undo', options);
       throw new UsageError('name a unit that "musterctl data status" lists');
     });
+}
+
+function defineCopyVerbs(data: Command, context: CommandContext): void {
+  const verbs = [
+    ['use-copy', "go back to a copy of a unit's data, and set the present data aside", useCopy],
+    ['remove-copy', "delete a copy of a unit's data for good", removeCopy],
+  ] as const;
+  for (const [word, description, act] of verbs) {
+    data
+      .command(word)
+      .description(description)
+      .argument('[unit]', 'a unit that "data status" lists')
+      .argument('[copy]', 'one of its copies there, such as web1:left')
+      .addOption(yesOption())
+      .addOption(textFormatOption().hideHelp())
+      .action(
+        async (
+          unit: string | undefined,
+          id: string | undefined,
+          options: OutputOptions,
+          verb: Command,
+        ) => {
+          if (unit !== undefined && id !== undefined)
+            return act(context, { unit: unitNameOf(unit), id }, verb.optsWithGlobals());
+          if (unit === undefined && (await namesBackup(context, word)))
+            return showSnapshots(context, word, options);
+          throw new UsageError('name a unit and a copy that "musterctl data status" lists');
+        },
+      );
+  }
 }
 
 function parseSnapshotId(text: string): string {
