@@ -29,7 +29,7 @@ import type { DaemonContext } from './daemon-context.ts';
 interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
   readonly api: DaemonApi;
   readonly agent: Pick<Agent, 'unitData'> | undefined;
-  readonly notes: Pick<MachineNoteKeeper, 'pins'> | undefined;
+  readonly notes: Pick<MachineNoteKeeper, 'pins'> | null;
   readonly updateMachine: MachineRecordUpdater;
 }
 

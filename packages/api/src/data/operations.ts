@@ -21,6 +21,7 @@ import {
   unitsTiedTo,
   unitsWithBackup,
   wayBackOf,
+  wayBackOf,
 } from '@muster/core';
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
 import type { DataBackupsBody, DataCopiesBody, DataOperationBody } from '@muster/protocol';
@@ -222,7 +223,9 @@ function renderCopies(snapshot: ClusterSnapshot, now: number): DataCopiesBody {
   const copies = allDataCopies(snapshot).map((copy) => {
     const { unit, id, kind, machine, hostname, paths, writtenAt, bytes } = copy;
     const state = { reachable: copy.isReachable, complete: copy.isComplete };
-    const price = `Going back sets the unit's present data aside.`;
+    // The advice leaves out a copy that cannot be used now, and with it what the records say about it.
+    const advice = wayBackOf(snapshot, unit, now).find((step) => step.copy === id)?.text;
+    const price = `${advice ?? 'Going back to it loses what was written elsewhere'}.`;
     return { unit, id, kind, machine, hostname, ...state, paths, writtenAt, bytes, price };
   });
   const snapshots = [...new Set(copies.map(({ unit }) => unit))].flatMap((unit) => {
