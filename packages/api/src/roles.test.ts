@@ -51,6 +51,7 @@ const forServers = [
   'POST /v1/local/runs',
   'DELETE /v1/local/runs',
   'DELETE /v1/local/previews/{project}',
+  'DELETE /v1/local/units/{name}/data-copy',
   ...requests.filter((line) => line.startsWith('GET /v1/local/')),
 ];
 const forReaders = [
@@ -195,6 +196,7 @@ test('a worker changes nothing for anybody, and says where to go', async () => {
   const others = (await allowed(kim, worker)).filter((line) => !line.startsWith('GET'));
   expect(others).toEqual([
     'DELETE /v1/local/previews/{project}',
+    'DELETE /v1/local/units/{name}/data-copy',
     'DELETE /v1/local/runs',
     'POST /v1/journal',
     'POST /v1/local/connections',

@@ -21,7 +21,6 @@ import {
   unitsTiedTo,
   unitsWithBackup,
   wayBackOf,
-  wayBackOf,
 } from '@muster/core';
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
 import type { DataBackupsBody, DataCopiesBody, DataOperationBody } from '@muster/protocol';

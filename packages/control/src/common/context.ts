@@ -132,10 +132,7 @@ export interface ControlContext extends PeerContext {
   /** Deletes a project's directories here. Absent if this machine cannot run projects with limits. */
   readonly removeProjectData?: (project: string) => Promise<void>;
   /** Deletes a copy of a unit's data on this machine. Absent if musterd does not run as root. */
-  readonly removeLocalCopy?: (
-    copy: { readonly paths: readonly string[] },
-    now: number,
-  ) => Promise<void>;
+  readonly removeLocalCopy?: (copy: { readonly paths: readonly string[] }) => Promise<void>;
   readonly containers?: ImageInspector;
   /** The bundles on this machine's disk. Absent if it stores none. */
   readonly bundles?: ServedBundles;

@@ -49,11 +49,11 @@ export async function removeLocalDataCopy(
   unit: string,
   id: string,
 ): Promise<void> {
-  const { removeLocalCopy, self, clock } = context;
+  const { removeLocalCopy, self } = context;
   const copy = await findRemovableCopy(context, unit, id);
   if (copy.machine !== self.machineId || removeLocalCopy === undefined)
     throw new RequestError('refused', `this musterd cannot remove the copy ${id}`);
-  await removeLocalCopy(copy, clock.now());
+  await removeLocalCopy(copy);
 }
 
 async function findRemovableCopy(

@@ -4,7 +4,6 @@ import { basename, dirname } from 'node:path';
 import { ConflictError, errorCodeOf } from '@muster/core';
 import type { DataCopy, DirectoryMeasurement, FoundDirectory } from '@muster/core';
 import { runProgram } from '@muster/systemd';
-import { timeStamp } from '../operations/state.ts';
 import copies from '../scripts/copies.sh';
 import directories from '../scripts/directories.sh';
 import { imageFile } from './disk-images.ts';
@@ -115,11 +114,8 @@ export async function measureDirectory(path: string, now: number): Promise<Direc
 }
 
 /** Deletes a copy on this machine. What an interruption leaves is listed as an incomplete copy. */
-export async function removeLocalCopy(
-  { paths }: Pick<DataCopy, 'paths'>,
-  now: number,
-): Promise<void> {
-  await runStep('remove', [`replaced-${timeStamp(now)}`, ...paths]);
+export async function removeLocalCopy({ paths }: Pick<DataCopy, 'paths'>): Promise<void> {
+  await runStep('remove', paths);
 }
 
 async function runStep(step: 'measure' | 'remove', args: readonly string[]): Promise<string> {

@@ -46,12 +46,12 @@ step_measure() {
   echo "$kib $written"
 }
 
-# Takes the ending for paths that have their usual names, and the paths of one copy. All are marked
-# before the first file is deleted, so that no unit ever gets what an interruption has left.
+# Takes the paths of one copy. All are marked, and lose their usual names, before the first file is
+# deleted. So no unit ever gets what an interruption has left.
 step_remove() {
-  local ending=$1 path name
+  local ending path name
   local -a marked=()
-  shift
+  ending=replaced-$(date -u +%Y%m%dT%H%M%SZ)
   exec 9>/run/muster-move.lock
   flock -w 2 9 || fail 'a move, restore or removal is under way on this machine: wait for its end'
 

@@ -65,16 +65,17 @@ identity_of() {
 }
 
 # Prints where the data are now that once had this path and identity. Some file systems change
-# inodes at a reboot, so the birth time is enough if no other candidate has the same.
+# inodes at a reboot, so a birth before this boot is enough if no other candidate has the same.
 find_original() {
-  local identity=$1 path=$2 birth=${1#*.} candidate found
+  local identity=$1 path=$2 birth=${1#*.} candidate found booted
   local -a same_birth=()
+  booted=$(stat -c %Y /proc/1)
   for candidate in "$path" "$(replaced_prefix "$path")"* "$path".moved-*; do
     found=$(identity_of "$candidate")
     if [[ $found == "$identity" ]]; then
       echo "$candidate"
       return
-    elif [[ $birth != 0 && ${found#*.} == "$birth" ]]; then
+    elif [[ ${found#*.} == "$birth" ]] && ((birth > 0 && birth < booted)); then
       same_birth+=("$candidate")
     fi
   done
