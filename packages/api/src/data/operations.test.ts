@@ -187,6 +187,7 @@ test.each([
   ['after it because its program is missing', 60_000, 203, false],
 ])('status of a unit that fails %s', async (_, ageMs, status, offersUndo) => {
   await move();
+  await api.cluster.units.writePins([{ unit: db, pin: { machine: here }, expect: 0 }]);
   const task = await claim();
   await task.save({
     kind: 'restore',
