@@ -78,7 +78,8 @@ export async function withSystemdWarnings(
  * Most units have no companions. This check avoids parsing their files. It does not use `\s`, which
  * also matches line breaks and would take minutes for a file with very many blank lines.
  */
-export const mayHaveCompanions = /^[ \t]*(?:On(?:Failure|Success)\s*=|\[(?:Timer|Path|Socket)\])/m;
+export const mayHaveCompanions =
+  /^[ \t]*(?:(?:OnFailure|OnSuccess|Pod)\s*=|\[(?:Timer|Path|Socket|Pod)\])/m;
 
 /** Returns the warnings for each unit whose companions are missing in the cluster. */
 async function missingCompanions(

@@ -1,4 +1,5 @@
 import { companionUnitNames, companionWarnings } from './companions.ts';
+import { parseRequirements } from './requirements.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
 
 const service = '[Service]\nExecStart=/bin/true\n';
@@ -96,4 +97,21 @@ test.each([
   };
   const warnings = companionWarnings(parseUnitFile(`${timer}${here}`), 'job.timer', () => other);
   expect(warnings).toHaveLength(isBeside ? 0 : 1);
+});
+
+test.each([
+  ['web.service', '[Container]\nPod=shop.pod', 'db.service', 0],
+  ['web.service', '[Container]\nPod=shop.pod', 'db.container', 0],
+  ['shop-pod.service', '[Pod]\nPodName=shop', 'db.service', 0],
+  ['web.service', '[Container]\nPod=blog.pod', 'db.service', 1],
+  ['web.service', '[Container]\nPod=shop.pod', 'unknown.service', 1],
+  ['web.service', '[Container]\nImage=web:1', 'db.service', 1],
+])('%s with %j requires %s of shop.pod: %i warnings', (name, text, required, count) => {
+  const file = parseUnitFile(`[Unit]\nRequires=${required}\n${text}\n`);
+  const db = { file: parseUnitFile('[Container]\nPod=shop.pod\n'), isWanted: true };
+  const known = companionUnitNames(file, name).filter((unit) => unit === 'db.service');
+  expect([
+    ...parseRequirements(file, name).warnings,
+    ...companionWarnings(file, name, (unit) => (known.includes(unit) ? db : null)),
+  ]).toEqual(Array(count).fill(expect.stringContaining(`without MachineOf=${required}`)));
 });

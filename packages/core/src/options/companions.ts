@@ -1,3 +1,4 @@
+import { podUnitOf } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { isSystemdTrue, lastOption, optionValues } from '../unit-file/parser.ts';
 import type { UnitFile } from '../unit-file/parser.ts';
@@ -10,7 +11,7 @@ import {
 } from '../unit-file/unit-name.ts';
 import { isNamedByMachineOf } from './machine-of.ts';
 import { readUnitListOption, unique } from './option-values.ts';
-import { parseRequirements } from './requirements.ts';
+import { dependencyWarnings, parseRequirements } from './requirements.ts';
 
 /** Another unit that is in the cluster, or that is checked in the same command. */
 export interface CompanionUnit {
@@ -18,6 +19,8 @@ export interface CompanionUnit {
   /** The unit is loaded or launched, so its file is on a machine. */
   readonly isWanted: boolean;
 }
+
+type FindUnit = (unit: string) => CompanionUnit | null;
 
 /**
  * A unit that systemd starts because of another one: the service of a timer, or a unit in
@@ -37,7 +40,10 @@ interface Companion {
 /** Returns the units that `companionWarnings` will pass to `find`. */
 export function companionUnitNames(file: UnitFile, name: string): string[] {
   const names = companionsOf(file, name).flatMap(({ unit, template }) => [unit, template]);
-  return unique(names.filter((each) => each !== null));
+  const required = podUnitOf(file, name)
+    ? readUnitListOption(file, name, 'Unit', ['Requires', 'BindsTo'])
+    : [];
+  return unique([...names.filter((each) => each !== null), ...required]);
 }
 
 /**
@@ -45,11 +51,24 @@ export function companionUnitNames(file: UnitFile, name: string): string[] {
  * would accept the unit, and it would never work.
  * @param find - returns null if the unit is not known
  */
-export function companionWarnings(
-  file: UnitFile,
-  name: string,
-  find: (unit: string) => CompanionUnit | null,
-): string[] {
+export function companionWarnings(file: UnitFile, name: string, find: FindUnit): string[] {
+  return [...startedUnitWarnings(file, name, find), ...podDependencyWarnings(file, name, find)];
+}
+
+/** The members of a pod share its machine, so they need no `MachineOf=` for each other. */
+function podDependencyWarnings(file: UnitFile, name: string, find: FindUnit): string[] {
+  const pod = podUnitOf(file, name);
+  if (pod === null) return [];
+  const { machineOf, isGlobal } = parseRequirements(file, name).requirements;
+  if (isGlobal) return [];
+  return dependencyWarnings(file, name, (unit) => {
+    if (unit === pod || isNamedByMachineOf(machineOf, unit)) return true;
+    const other = find(unit);
+    return other !== null && podUnitOf(other.file, unit) === pod;
+  });
+}
+
+function startedUnitWarnings(file: UnitFile, name: string, find: FindUnit): string[] {
   const companions = companionsOf(file, name);
   if (companions.length === 0) return [];
   const { machineOf, isGlobal, machineId } = parseRequirements(file, name).requirements;

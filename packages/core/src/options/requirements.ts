@@ -4,7 +4,7 @@ import type { OnPartition } from '../model/assignment.ts';
 import { isRouteOnly } from '../model/route.ts';
 import { laterQuadletFeatures } from '../quadlet/podman-version.ts';
 import type { PodmanRequirements } from '../quadlet/podman-version.ts';
-import { joinedPodAndNetworkUnits, quadletTypeIn } from '../quadlet/stored-text.ts';
+import { joinedPodAndNetworkUnits, podUnitOf, quadletTypeIn } from '../quadlet/stored-text.ts';
 import { firstFewSentences } from '../text/first-few.ts';
 import { compileGlob, escapeGlob } from '../text/glob.ts';
 import { closestWordWithin, closestWord } from '../text/suggestions.ts';
@@ -214,7 +214,8 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
       ...checking.warnings,
       ...replacing.warnings,
       ...unitConflicts.filter(isOfPeers).map(conflictingPeerWarning),
-      ...(requirements.isGlobal ? [] : dependencyWarnings(file, name, isOfPeers)),
+      // In a pod, it depends on the other unit's file, so `companionWarnings` decides.
+      ...(isGlobal || podUnitOf(file, name) ? [] : dependencyWarnings(file, name, isOfPeers)),
     ],
   };
 }
@@ -400,7 +401,8 @@ function conflictingPeerWarning(peer: string): string {
 const hostUnits =
   /\.(?:target|slice|mount|automount|device|swap|scope)$|^(?:docker|containerd|podman)\./;
 
-function dependencyWarnings(
+/** @param isOfPeers - whether the other unit is certainly on the same machine */
+export function dependencyWarnings(
   file: UnitFile,
   name: string,
   isOfPeers: (unit: string) => boolean,

@@ -99,6 +99,13 @@ export function joinedPodAndNetworkUnits(file: UnitFile): string[] {
     .flatMap((name) => quadletUnitName(name) ?? []);
 }
 
+/** Returns the unit of the pod that this file defines or joins, or null. */
+export function podUnitOf(file: UnitFile, name: string): string | null {
+  if (quadletTypeIn(file) === 'pod') return name;
+  const pod = lastOptionUnquoted(file, 'Container', 'Pod');
+  return pod.endsWith('.pod') ? quadletUnitName(pod) : null;
+}
+
 /** Returns the file as it was written, and the embedded files by their names. */
 export function splitEmbedded(file: UnitFile): { own: UnitFile; embedded: Map<string, UnitFile> } {
   const own: UnitOption[] = [];
