@@ -60,9 +60,13 @@ function listNames(directories: readonly string[]): Set<string> | null {
 /** Returns a sentence that says which file of the host has this name. */
 export function describeHostUnitConflict(path: string, name: string): string {
   if (isMask(path)) return `${name} is masked on this machine by ${path}`;
-  return path.endsWith(`/${name}`)
-    ? `this machine has a unit ${name} of its own: ${path}; give yours another name`
-    : `this machine has the template of ${name} of its own: ${path}; give yours another name`;
+  if (!path.endsWith(`/${name}`))
+    return `this machine has the template of ${name} of its own: ${path}; give yours another name`;
+  // A package or a generator would bring its file back.
+  const adoption = path.startsWith('/etc/')
+    ? ', or adopt it without a restart: pin yours here with MachineID=, delete that file, and start yours again'
+    : '';
+  return `this machine has a unit ${name} of its own: ${path}; give yours another name${adoption}`;
 }
 
 /** systemd treats a link to /dev/null and an empty file as a mask. */

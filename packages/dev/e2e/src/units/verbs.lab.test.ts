@@ -236,3 +236,33 @@ test('journal -f follows a unit to its new machine', async () => {
   await musterctl(`metadata remove ${ids[1]} at`);
   await cluster.destroy(['moves.service']);
 });
+
+describe('a service that the host runs is adopted without a restart', () => {
+  const text = '[Service]\nExecStart=/bin/sleep infinity\n[Install]\nWantedBy=multi-user.target\n';
+  const apply = 'apply --yes --project adopted adopted';
+
+  test.each([
+    ['start', 'old-a.service', 'start adopted/old-a.service', 'destroy old-a'],
+    ['apply', 'old-b.service', apply, 'destroy --yes --project adopted'],
+  ])('by %s', async (_, unit, command, cleanUp) => {
+    const path = `/etc/systemd/system/${unit}`;
+    await cluster.lab.try(2, `cat > ${path}`, text);
+    await cluster.lab.sh(2, `systemctl enable --now ${unit}`);
+    const before = await pids(unit);
+    expect(before).toEqual(['0', expect.stringMatching(/^[1-9]/)]);
+    await cluster.lab.sh(1, 'rm -rf /root/adopted && mkdir /root/adopted');
+    await unitFile(`adopted/${unit}`, `${text}[X-Fleet]\nMachineID=${ids[1]}\n`);
+    expect(await musterctl(command)).toMatchObject({
+      status: 1,
+      stderr: expect.stringContaining('delete that file, and start yours again'),
+    });
+
+    await cluster.lab.sh(2, `systemctl disable ${unit} && rm ${path}`);
+    expect(await musterctl(command)).toMatchObject({ status: 0 });
+    await untilState(unit, 'active');
+    expect(await pids(unit)).toEqual(before);
+
+    expect(await musterctl(cleanUp)).toMatchObject({ status: 0 });
+    expect(await pids(unit)).toEqual(['0', '0']);
+  });
+});
