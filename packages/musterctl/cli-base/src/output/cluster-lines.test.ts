@@ -121,3 +121,17 @@ test('a brake that is on shows the held-back units and how to release them', () 
     '    It goes off when enough of them are back. If they are lost, "musterctl brake release" places their units elsewhere.',
   ]);
 });
+
+test('a machine that comes or goes between the two responses counts once', () => {
+  const up = (id: string) => ({ id, names: [], state: 'present' as const });
+  const down = { ...up('c'), state: 'absent', isDown: true } as const;
+  const gone = { revision: 170, machines: [up('a'), up('b'), down] };
+  expect(clusterStatusLines(quiet, undefined, gone)[2]).toMatch(/^ {2}2 of 3 machines are up/);
+
+  const counts = { ...quiet.counts, machines: 2 };
+  const before = { ...quiet, counts, absent: [{ ...absent, id: 'c' }] };
+  const back = { revision: 170, machines: ['a', 'b', 'c'].map(up) };
+  expect(clusterStatusLines(before, undefined, back)[2]).toBe('  Machines: 3');
+  const older = { ...gone, revision: 168 };
+  expect(clusterStatusLines(quiet, undefined, older)[2]).toBe('  Machines: 3');
+});

@@ -1,19 +1,19 @@
 import { escapeControls, firstFewSentences, shortList } from '@muster/core';
 import { describeQuorum } from '@muster/core/recovery';
 import type { QuorumStatus } from '@muster/core/recovery';
-import type { ClusterBody } from '@muster/protocol';
+import type { ClusterBody, MachineNamesBody } from '@muster/protocol';
 import { absentMachineLines } from './absent-lines.ts';
 import { machineLabel } from './machine-label.ts';
 import { rebalanceStatusLines } from './rebalance-lines.ts';
 
 /**
  * The text output of `musterctl status` without units.
- * @param downIds - the machines that are down, of which `cluster` lists only those with units
+ * @param known - all machines. Of those that are down, `cluster` lists only the ones with units.
  */
 export function clusterStatusLines(
   cluster: ClusterBody,
   votes?: QuorumStatus,
-  downIds: readonly string[] = [],
+  known: MachineNamesBody | null = null,
 ): string[] {
   const { counts, leader, problems, corrupt } = cluster;
   const { closed = 0 } = counts;
@@ -21,10 +21,10 @@ export function clusterStatusLines(
   const kept = closed === 0 ? '' : `, ${closed} of them cordoned or drained`;
   const { launched, loaded, inactive } = counts.units;
   const failing = failingWords(counts);
-  const down = [...new Set([...cluster.absent.map(({ id }) => id), ...downIds])];
+  const { upCount, down } = countMachines(cluster, known);
   const downNames = shortList(down.map((id) => machineLabel(id)).sort());
   const [one, several] = cluster.silentSince === undefined ? ['is', 'are'] : ['was', 'were'];
-  const up = `${counts.machines} of ${counts.machines + down.length} machines ${counts.machines === 1 ? one : several} up`;
+  const up = `${upCount} of ${upCount + down.length} machines ${upCount === 1 ? one : several} up`;
   const lines = [
     `Cluster ${cluster.id} at revision ${cluster.revision}`,
     ...(cluster.silentSince === undefined
@@ -33,7 +33,7 @@ export function clusterStatusLines(
     `  Leader: ${leader === null ? 'none: nothing is placed now' : leaderWords(leader)}`,
     ...(votes === undefined ? [] : [`  ${describeQuorum(votes)}.`]),
     down.length === 0
-      ? `  Machines: ${counts.machines}${away}${kept}`
+      ? `  Machines: ${upCount}${away}${kept}`
       : `  ${up}${away}${kept}. Down: ${downNames}`,
     `  Units: ${launched} launched, ${loaded} loaded, ${inactive} inactive`,
     ...policyLines(cluster.policy),
@@ -58,6 +58,20 @@ export function clusterStatusLines(
     for (const { key, problem } of corrupt) lines.push(`    ${key}: ${problem}`);
   }
   return lines;
+}
+
+/** A machine can come or go between the two responses, so the later one decides. */
+function countMachines(cluster: ClusterBody, known: MachineNamesBody | null) {
+  const absent = cluster.absent.map(({ id }) => id);
+  if (known === null || known.revision < cluster.revision)
+    return { upCount: cluster.counts.machines, down: absent };
+  const down = known.machines.filter(
+    ({ id, state, isDown }) => state !== 'present' && (isDown === true || absent.includes(id)),
+  );
+  return {
+    upCount: known.machines.filter(({ state }) => state === 'present').length,
+    down: down.map(({ id }) => id),
+  };
 }
 
 function leaderWords({ machine, hostname }: NonNullable<ClusterBody['leader']>): string {

@@ -209,7 +209,7 @@ export const readOnlyVerbsHelp = {
   },
   status: {
     details:
-      'For a project, it shows the revision, URLs, traffic, instances, jobs and problems. For a unit, it prints "systemctl status" from each machine that has the unit, without ssh. Lines that begin with "Muster:" add what systemd does not know. For a template, it counts the instances. Without a name, it shows the cluster and its problems, which change the exit status only with --exit-code. The exit status for units is 0 if all are active and healthy, 3 if one is not, and 4 if one does not exist or its machine does not respond. With --exit-code, a finished job or a stopped unit is no problem.',
+      'For a project, it shows the revision, URLs, traffic, instances, jobs and problems. For a unit, it prints "systemctl status" from each machine that has the unit, without ssh. Lines that begin with "Muster:" add what systemd does not know. For a template, it counts the instances. If a service and a project have the same name, it shows both, but JSON and the exit status are those of the service. Without a name, it shows the cluster and its problems, which change the exit status only with --exit-code. The exit status for units is 0 if all are active and healthy, 3 if one is not, and 4 if one does not exist or its machine does not respond. With --exit-code, a finished job or a stopped unit is no problem.',
     examples: [
       ['status', 'shows the state of the cluster'],
       ['status shop', 'shows a project, and why its last deploy has failed'],

@@ -61,14 +61,6 @@ test('on a terminal, status shows the project of a unit that has its name', asyn
   const environment = { MUSTER_ENDPOINT: made.endpoint };
   const shown = await cli().onTerminal('musterctl', ['status', 'mail'], environment);
   expect(shown).toMatch(/Active: active.*Project mail, revision 1/s);
-  expect((await run('status mail')).out).not.toContain('Project mail');
-});
-
-test('on a terminal, status also shows a project that only shares the name of a unit', async () => {
-  made.addUnit('store.service', 0);
-  const environment = { MUSTER_ENDPOINT: made.endpoint };
-  const shown = await cli().onTerminal('musterctl', ['status', 'store'], environment);
-  expect(shown).toMatch(/Active: active.*Project store, revision 1/s);
 });
 
 test.each(['status store', 'explain db'])(
@@ -252,7 +244,12 @@ test('a unit wins over a project or template of the same name', async () => {
   made.addUnit('store.service', 0);
   made.addUnit('shop.service', 0);
   expect(await lines('list-units -o name store shop')).toEqual(['shop.service', 'store.service']);
-  expect((await run('status store')).out).toMatch(/^ +Active: active/);
+  const both = await run('status store');
+  expect(both).toMatchObject({ status: 0, out: expect.stringMatching(/^ +Active: active/) });
+  expect(both.out).toMatch(/^Project store/m);
+  expect((await run('status store.service')).out).not.toMatch(/^Project store/m);
+  const json = await run('status store --json');
+  expect(JSON.parse(json.out)).toEqual([expect.objectContaining({ name: 'store.service' })]);
   made.log('store.service', 'from the unit');
   expect((await run('logs store')).out).toContain('from the unit');
 });

@@ -7,6 +7,7 @@ import {
   explainFailure,
   unitFactsOf,
   isActive,
+  messageOf,
   parseUnitName,
 } from '@muster/core';
 import { describeDownload } from '@muster/core/files';
@@ -98,10 +99,9 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
     const updates = await client.updates().catch(nullIfUnsupported);
     const logs = await fetchProblemLogs(client, withoutConsequences(problems?.causes ?? []));
     const known = await client.machineNames().catch(() => null);
-    const down = known?.machines.flatMap(({ id, isDown }) => (isDown ? id : []));
     // The list of problems has the refused units too.
     const shown = problems === null ? cluster : { ...cluster, problems: [] };
-    const [heading = '', ...summary] = clusterStatusLines(shown, problems?.votes, down);
+    const [heading = '', ...summary] = clusterStatusLines(shown, problems?.votes, known);
     const lines = [
       heading,
       ...problemHeadlines(problems?.causes ?? []),
@@ -228,22 +228,23 @@ async function showMachines({ terminal }: CommandContext, machines: readonly Mac
   return machines.map(({ machine }) => (machine === null ? notActive : 0));
 }
 
-/** On a terminal, `status proxy` also shows the project proxy, which proxy.service would hide. */
+/** `status proxy` also shows the project proxy, which proxy.service would hide. */
 async function showNamesakes(context: CommandContext, args: string[], { units }: Selection) {
-  const { terminal, programName } = context;
-  if (terminal.isForPeople !== true || programName !== 'musterctl') return;
-  for (const word of args) {
-    if (!units.some(({ name }) => name === `${word}.service`)) continue;
-    // A worker may refuse this list, which must not fail the status of the unit.
-    const all = await context
-      .connect()
-      .projects()
-      .catch(() => null);
-    if (!all?.projects.some(({ project }) => project === word)) continue;
+  const words = args.filter((word) => units.some(({ name }) => name === `${word}.service`));
+  if (words.length === 0 || context.programName !== 'musterctl') return;
+  // A worker may refuse these requests, which must not change the exit status of the unit.
+  const client = context.connect();
+  const all = await client.projects().catch(() => null);
+  for (const { project } of all?.projects ?? []) {
+    if (!words.includes(project)) continue;
     const { fetchProjectStatus } = await import('@muster/deploy/projects/project-status');
     const { printProjectStatus } = await import('@muster/deploy/projects/print-project-status');
-    terminal.print('');
-    await printProjectStatus(context, await fetchProjectStatus(context.connect(), word));
+    context.terminal.print('');
+    await fetchProjectStatus(client, project)
+      .then((status) => printProjectStatus(context, status))
+      .catch((error: unknown) => {
+        context.terminal.printError(`warning: cannot show project ${project}: ${messageOf(error)}`);
+      });
   }
 }
 
