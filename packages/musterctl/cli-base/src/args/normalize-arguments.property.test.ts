@@ -21,7 +21,7 @@ const connect = (): never => {
 
 const usual =
   'list-units des ssh st help metadata set journal -- - --l -l --full --full=true --full=no --no-block ' +
-  '-fn -n --fields --fields=a --endpoint -endpoint=x --experimental-api --nonsense = --=';
+  '--json --json=0 -fn -n --fields --fields=a --endpoint -endpoint=x --experimental-api --nonsense = --=';
 const word = fc.oneof(fc.constantFrom(...usual.split(' '), ''), fc.string());
 
 describe.each(['musterctl', 'fleetctl'] as const)(

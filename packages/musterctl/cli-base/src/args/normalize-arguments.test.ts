@@ -110,6 +110,16 @@ describe('normalizing the command line', () => {
     ['list-units --full=true --no-legend=1', 'list-units --full --no-legend'],
     ['list-units --full=false --no-legend=F', 'list-units'],
     ['list-units --fields=unit', 'list-units --fields=unit'],
+    // --json stands for -o json, unless it is a value or belongs to a remote command.
+    ['--json status web', 'status --output=json web'],
+    ['updates --json=true', 'updates --output=json'],
+    ['list-units --json=false', 'list-units'],
+    ['journal -g --json web', 'journal -g --json web'],
+    ['run web report --json', 'run web -- report --json'],
+    ['run web -- --json', 'run web -- --json'],
+    ['exec web report --json', 'exec web -- report --json'],
+    ['ssh web lsblk --json', 'ssh web -- lsblk --json'],
+    ['ssh --machine abcd lsblk --json', 'ssh --machine abcd -- lsblk --json'],
     // fleetctl 1.0 required these spellings.
     ['list-units --l', 'list-units -l'],
     ['journal --f web', 'journal -f web'],
@@ -167,6 +177,9 @@ describe('normalizing the command line', () => {
     ['st web', '"st" can be start, status or stop'],
     ['list', '"list" can be list-machines, list-timers, list-unit-files or list-units'],
     ['show web', 'there is no "show"; use: musterctl status NAME'],
+    ['disable web', 'there is no "disable"; use: musterctl stop UNIT'],
+    ['ssh --json web ls', '"musterctl ssh" has no JSON output'],
+    ['--json', '"musterctl" has no JSON output'],
     ['rollout restart web', 'use: musterctl restart --rolling'],
     ['list-units --full=perhaps', '--full must be true or false, not "perhaps"'],
   ])('%s is refused', (line, message) => {

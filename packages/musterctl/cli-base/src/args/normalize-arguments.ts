@@ -18,14 +18,15 @@ const oneLetter: ReadonlyMap<string, string> = new Map([
  *
  * - A verb may be shortened, as long as only one verb begins like that.
  * - `--full=true` becomes `--full`, and `--full=false` is removed.
+ * - `--json` becomes `--output=json`.
  * - For fleetctl, `-endpoint=…` becomes `--endpoint=…`: its first versions used one dash.
  * - The words of a remote command (`ssh TARGET COMMAND…`, `run UNIT COMMAND…`) are not changed.
  * - `help VERB` becomes `VERB --help`.
  * - A synonym such as `logs` becomes its verb, and `rollout status shop` becomes `rollout show shop`.
  *
  * @param argv - the arguments without node and the script
- * @throws {UsageError} if a shortened verb is ambiguous, a subcommand does not exist, or the value
- *   of a switch is neither true nor false
+ * @throws {UsageError} if a shortened verb is ambiguous, a subcommand does not exist, the value of
+ *   a switch is neither true nor false, or a verb with `--json` prints no JSON
  */
 export function normalizeArguments(
   program: Command,
@@ -57,6 +58,11 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
   let statusAt = -1;
   /** `rollout restart` alone also names a project. */
   let isRolloutRestart = false;
+  let wantsJson = false;
+  const line = (rest: readonly string[]): string[] => {
+    if (wantsJson) assertPrintsJson(command, [programName, ...verbs].join(' '));
+    return [...verbs, ...others, ...rest];
+  };
   for (let at = 0; at < argv.length; at += 1) {
     const word = argv[at] ?? '';
     const synonym = resolveSynonymOrRefuse(verbs, word, programName);
@@ -65,9 +71,16 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
       command = synonym.reduce<Command | null>((c, verb) => c && findSubcommand(c, verb), program);
       continue;
     }
-    if (word === '--') return [...verbs, ...others, ...checkedRest(command, argv.slice(at))];
+    if (word === '--') return line(checkedRest(command, argv.slice(at)));
+    if (/^--json(?:=|$)/.test(word)) {
+      wantsJson = parseBooleanOption('--json', word.split('=')[1] ?? 'true');
+      if (wantsJson) others.push('--output=json');
+      continue;
+    }
     if (word.length > 1 && word.startsWith('-')) {
-      const { normalized, takesNext } = normalizeOption(word, options, programName);
+      // The verb's own options win: -g takes a value for `journal`, but none for `list-units`.
+      const known = new Map([...options, ...optionsByFlag(command ?? program)]);
+      const { normalized, takesNext } = normalizeOption(word, known, programName);
       others.push(...normalized);
       if (takesNext && at + 1 < argv.length) others.push(argv[(at += 1)] ?? '');
       continue;
@@ -98,11 +111,18 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
       throw noSuchCommand('rollout restart', `${programName} restart --rolling 'TEMPLATE@*'`);
     const isSshCommand = command?.name() === 'ssh' && operands > (namesTarget(others) ? 0 : 1);
     if (isSshCommand || (['run', 'exec'].includes(command?.name() ?? '') && operands > 1)) {
-      return [...verbs, ...others, '--', ...argv.slice(at)];
+      return line(['--', ...argv.slice(at)]);
     }
     others.push(word);
   }
-  return [...verbs, ...others];
+  return line([]);
+}
+
+/** @param command - null for an unknown verb, which commander reports */
+function assertPrintsJson(command: Command | null, typed: string): void {
+  if (command === null || (command.parent !== null && optionsByFlag(command).has('--output')))
+    return;
+  throw new UsageError(`"${typed}" has no JSON output: leave out --json`);
 }
 
 /**
@@ -130,9 +150,8 @@ function namesTarget(words: readonly string[]): boolean {
 }
 
 /**
- * Returns the options of a command and its subcommands by flag. Several verbs may have an option of
- * the same name. Which of them is returned does not matter, because all of them take a value or
- * none.
+ * Returns the options of a command and its subcommands by flag. If several verbs have an option of
+ * the same name, that of the last one is returned.
  */
 export function optionsByFlag(command: Command): Map<string, Option> {
   const found = new Map<string, Option>();

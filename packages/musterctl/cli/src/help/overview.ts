@@ -3,26 +3,25 @@ import { manualPage } from '@muster/core';
 /** The text of `musterctl --help`. It has to fit on a screen of 24 lines and 80 columns. */
 export const overviewHelp = `Usage: musterctl [options] VERB …
 
-Runs applications on a cluster. A project is a directory of systemd unit files.
-NAME is a project, a unit, or a template for all its instances.
+Runs systemd units on a cluster. NAME is a unit, a template or a project.
+Units:
+  submit FILE…       store unit files; "start" also runs them on a machine
+  restart UNIT       restart a unit; see also stop, scale and destroy
+  list-units [NAME]  list the instances and their machines (also: ps)
+  status [NAME]      show what runs, and what is wrong; see also web and events
+  logs NAME          show the logs; -f follows them (also: journal)
+Projects, which are directories of unit files:
+  new [STACK]        make a project of your units, or for node, php and others
+  apply DIRECTORY    deploy a project or Compose file; "plan" previews it
+  rollout [PROJECT]  show the progress of deploys; "rollback" undoes the last
+  run UNIT -- CMD    run a command with the files and secrets of a unit
+  env set PROJECT …  set a variable; see also env import and credential set
+Machines:
+  setup HOST…        make a cluster of servers over ssh, or add to it
+  list-machines      list the machines; "top" shows the resource usage
+  drain MACHINE      move its units away; see also uncordon and reboot
+  updates            show or set up rolling OS updates
 
-  setup HOST…           make a cluster of servers over ssh, or add to it
-  new STACK             write the unit files for node, django, php and others
-  apply DIRECTORY       deploy a project or Compose file; "plan" previews it
-  status [NAME]         show what runs, and what is wrong
-  logs NAME             show the logs; -f follows them (also: journal)
-  list-units [NAME]     list the instances and their machines (also: ps)
-  rollout [PROJECT]     list the projects, or show the progress of a deploy
-  rollout undo PROJECT  roll back the last deploy (also: rollback)
-  restart UNIT          restart a unit; see also start, stop, scale and destroy
-  run UNIT -- COMMAND   run a command with the files and secrets of a unit
-  env set PROJECT KEY   set a variable; see also env import and credential set
-  top, events           show resource usage, and what has happened
-  web                   open the web UI
-  list-machines         list the machines
-  help VERB             show the options and examples of a verb
-  help --all            list all verbs, global options and exit statuses
-
-Manual:
+"help VERB" has options and examples, and "help --all" lists all verbs. Manual:
   ${manualPage('docs/README.md')}
 `;

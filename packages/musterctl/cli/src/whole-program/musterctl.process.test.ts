@@ -350,7 +350,9 @@ web@1.service  0291f12  launched  launched  1234abcd.../10.0.0.1
 
   test('as JSON', async () => {
     const json = await musterctl('list-unit-files', '-o', 'json', 'web@1');
-    expect(JSON.parse(json.out)).toMatchObject([{ name: 'web@1.service', isGlobal: false }]);
+    expect(JSON.parse(json.out)).toMatchObject([
+      { name: 'web@1.service', unit: 'web@1.service', isGlobal: false },
+    ]);
     const yaml = await musterctl('list-machines', '-o', 'yaml');
     expect(yaml.out).toContain(`- id: ${m1}\n  hostname: host-12\n`);
   });

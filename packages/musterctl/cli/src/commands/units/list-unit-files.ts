@@ -42,7 +42,9 @@ export function defineListUnitFilesVerb(verb: Command, context: CommandContext):
       const chosen = filterByUnit(words, units, ({ name }) => name).filter(
         (unit) => isIn(unit, states) && isOn(unit, chosenIds),
       );
-      await printList(context, columns, options, chosen);
+      // `list-units` and the column call the name `unit`, so JSON has it under both keys.
+      const rows = chosen.map((each) => ({ unit: each.name, ...each }));
+      await printList(context, columns, options, rows);
       assertFreshResponse(context);
     });
 }
