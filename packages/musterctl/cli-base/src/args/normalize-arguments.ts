@@ -12,6 +12,8 @@ const oneLetter: ReadonlyMap<string, string> = new Map([
   ['--h', '-h'],
 ]);
 
+const jsonOutput = '--output=json';
+
 /**
  * Rewrites a command line so that commander can parse it: the full name of the verb comes first,
  * and switches have no value.
@@ -58,9 +60,8 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
   let statusAt = -1;
   /** `rollout restart` alone also names a project. */
   let isRolloutRestart = false;
-  let wantsJson = false;
   const line = (rest: readonly string[]): string[] => {
-    if (wantsJson) assertPrintsJson(command, [programName, ...verbs].join(' '));
+    if (others.includes(jsonOutput)) assertPrintsJson(command, [programName, ...verbs].join(' '));
     return [...verbs, ...others, ...rest];
   };
   for (let at = 0; at < argv.length; at += 1) {
@@ -72,14 +73,8 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
       continue;
     }
     if (word === '--') return line(checkedRest(command, argv.slice(at)));
-    if (/^--json(?:=|$)/.test(word)) {
-      wantsJson = parseBooleanOption('--json', word.split('=')[1] ?? 'true');
-      if (wantsJson) others.push('--output=json');
-      continue;
-    }
     if (word.length > 1 && word.startsWith('-')) {
-      // The verb's own options win: -g takes a value for `journal`, but none for `list-units`.
-      const known = new Map([...options, ...optionsByFlag(command ?? program)]);
+      const known = withOwnOptions(options, command);
       const { normalized, takesNext } = normalizeOption(word, known, programName);
       others.push(...normalized);
       if (takesNext && at + 1 < argv.length) others.push(argv[(at += 1)] ?? '');
@@ -122,7 +117,7 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
 function assertPrintsJson(command: Command | null, typed: string): void {
   if (command === null || (command.parent !== null && optionsByFlag(command).has('--output')))
     return;
-  throw new UsageError(`"${typed}" has no JSON output: leave out --json`);
+  throw new UsageError(`"${typed}" has no JSON output`);
 }
 
 /**
@@ -163,6 +158,11 @@ export function optionsByFlag(command: Command): Map<string, Option> {
   return found;
 }
 
+/** The verb's own options win: -g takes a value for `journal`, but none for `list-units`. */
+function withOwnOptions(all: ReadonlyMap<string, Option>, command: Command | null) {
+  return command === null ? all : new Map([...all, ...optionsByFlag(command)]);
+}
+
 function normalizeOption(
   word: string,
   options: ReadonlyMap<string, Option>,
@@ -172,6 +172,10 @@ function normalizeOption(
   if (short !== undefined) return { normalized: [short], takesNext: false };
   const equals = word.indexOf('=');
   const name = equals === -1 ? word : word.slice(0, equals);
+  if (name === '--json') {
+    const isOn = equals === -1 || parseBooleanOption(name, word.slice(equals + 1));
+    return { normalized: isOn ? [jsonOutput] : [], takesNext: false };
+  }
   const isOldLong = programName === 'fleetctl' && name.length > 2 && options.has(`-${name}`);
   const flag = isOldLong ? `-${name}` : name;
   const option = options.get(flag);
