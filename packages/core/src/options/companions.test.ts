@@ -109,7 +109,7 @@ test.each([
 ])('%s with %j requires %s of shop.pod: %i warnings', (name, text, required, count) => {
   const file = parseUnitFile(`[Unit]\nRequires=${required}\n${text}\n`);
   const db = { file: parseUnitFile('[Container]\nPod=shop.pod\n'), isWanted: true };
-  const known = companionUnitNames(file, name).filter((unit) => unit === 'db.service');
+  const known: string[] = companionUnitNames(file, name).filter((unit) => unit === 'db.service');
   expect([
     ...parseRequirements(file, name).warnings,
     ...companionWarnings(file, name, (unit) => (known.includes(unit) ? db : null)),
