@@ -23,7 +23,7 @@ const sections = {
   servers: /^\/v1\/(servers|backup|restore|kept)\b|\/kept-files$/,
   cluster: /^\/v1\/(version|openapi|cluster|causes|events|notify)\b/,
   units:
-    /^\/v1\/(units|states|plan|wait|failed-changes|timers|homes|left-data|data-backups|data-operations)\b/,
+    /^\/v1\/(units|states|plan|wait|failed-changes|timers|homes|left-data|data-backups|data-copies|data-operations)\b/,
   projects: /^\/v1\/(projects|images|limits|previews)\b/,
   machines: /^\/v1\/(machines|machine-names|brake|moves|rebalance|updates)\b/,
   network: /^\/v1\/(names|targets|routes|firewall|encryption)\b/,

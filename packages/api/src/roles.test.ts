@@ -78,6 +78,7 @@ const forReaders = [
   'GET /v1/traffic',
   'GET /v1/targets',
   'GET /v1/data-backups',
+  'GET /v1/data-copies',
   'GET /v1/timers',
   'GET /v1/events',
   'GET /v1/machine-names',

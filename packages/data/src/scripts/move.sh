@@ -188,7 +188,9 @@ step_assert_vacant() {
       if has_image "$path"; then
         fail "$path already has an image: unmount it, and rename $(image_file "$path")"
       fi
-      is_empty "$path" || fail "$path already has data: rename or remove it"
+      is_empty "$path" ||
+        fail "$path already has data, which may be the only copy of some writes:" \
+          'see "musterctl data status", or rename the directory'
     done
   done
 }

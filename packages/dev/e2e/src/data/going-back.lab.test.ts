@@ -1,4 +1,4 @@
-// lab: 60 s
+// lab: 70 s
 // needs: root:podman
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster } from '@muster/lab/cluster';
@@ -61,6 +61,12 @@ async function expectRunning(unit: string, machine: number, note: string): Promi
   expect(await ctl('list-unit-files')).not.toContain('muster-data');
 }
 
+/** Waits for a copy of this kind, and returns the id of the last written one. */
+async function copyOn(unit: string, machine: number, kind: string): Promise<string> {
+  const pattern = new RegExp(`${unit}.service +(${nameOf(machine)}:${kind}\\S*)`);
+  return pattern.exec(await untilText(() => ctl('data status --copies'), pattern))?.[1] ?? '';
+}
+
 /** Runs `work` while a machine has these files in /srv. */
 async function withFiles<T>(machine: number, names: string, work: () => Promise<T>): Promise<T> {
   await lab.sh(machine, `cd /srv && touch ${names}`);
@@ -121,6 +127,26 @@ describe.each([
     expect(await ctl(`data undo --yes ${unit}`)).toContain('has its old data again');
     await expectRunning(unit, 1, 'newest');
     expect(await failure(`data undo --yes ${unit}`)).toContain('has no restore that can be undone');
+  });
+
+  test('the unit goes back to a listed copy on another machine, and its own data can be removed', async () => {
+    const unused = await copyOn(unit, 2, 'moved');
+    await ctl(`data use-copy --yes ${unit} ${unused}`);
+    await expectRunning(unit, 2, 'newest');
+
+    const setAside = await copyOn(unit, 1, 'replaced');
+    const size = `${setAside} +\\d+\\w+ +[\\d.]+[KM] +(/\\S+)`;
+    const [, path] =
+      new RegExp(size).exec(await untilText(() => ctl('data status'), new RegExp(size))) ?? [];
+    await lab.sh(1, `test -e ${path}`);
+    await lab.sh(2, `musterctl data remove-copy --yes ${unit} ${setAside}`);
+    await lab.sh(1, `test ! -e ${path}`);
+    expect(await ctl('data status')).not.toContain(`${setAside} `);
+  });
+
+  test('[nightly] a move brings the unit back to the machine that it has left', async () => {
+    await ctl(`move --with-data ${unit} ${nameOf(1)}`);
+    await expectRunning(unit, 1, 'newest');
   });
 });
 
@@ -201,6 +227,31 @@ describe('[nightly]', () => {
     await lab.boot(2);
     const advice = `The data from before the restore were left on ${nameOf(2)}`;
     await untilText(() => ctl('status'), new RegExp(advice));
+    await ctl('data undo --yes late');
+    await expectRunning('late', 2, 'newest');
+  });
+
+  test('a machine that returns with newer data is reported, and a refused move keeps both ways back', async () => {
+    await lab.kill(2);
+    await untilText(() => ctl('list-machines').catch(String), /absent/, 180_000);
+    await ctl('data restore --yes late');
+    expect(await ctl('data status')).toContain(`/var/lib/late (${nameOf(2)} is down)`);
+
+    await lab.boot(2);
+    const command = `data use-copy late.service ${nameOf(2)}:left`;
+    await untilText(() => ctl('status'), new RegExp(command));
+    expect(await failure(`move --with-data late ${nameOf(2)}`)).toContain('already has data');
+    expect(await ctl('data status -o json')).toMatch(/"unit": "late.service"[^}]*"canUndo": true/);
+    await ctl(`${command} --yes`);
+    await expectRunning('late', 2, 'newest');
+    expect(await ctl('status')).not.toContain('has data that');
+  });
+
+  test('a restore can be undone after a reboot', async () => {
+    await ctl('data restore --yes late');
+    await lab.kill(2);
+    await lab.boot(2);
+    await untilText(() => lab.sh(2, 'systemctl is-active late || true'), 'active');
     await ctl('data undo --yes late');
     await expectRunning('late', 2, 'newest');
   });

@@ -1,7 +1,7 @@
-// lab: 60 s
+// lab: 85 s
 // needs: deb root:podman release:8d2aef9dd
 import { testUnitDataUpgradeFrom } from './unit-data-tests.ts';
 
 jest.setTimeout(600_000);
 
-testUnitDataUpgradeFrom('8d2aef9dd');
+testUnitDataUpgradeFrom('8d2aef9dd', { hasUndo: true });

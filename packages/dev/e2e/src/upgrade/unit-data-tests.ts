@@ -20,11 +20,41 @@ StateDirectory=db
 `,
 };
 
+/** Its restores wait while /srv/hold exists. */
+const wikiService = `${service}Sticky=yes
+Backup=yearly
+BackupCommand=cp "$STATE_DIRECTORY/note" "$STATE_DIRECTORY/dump"
+RestoreCommand=while [ -e /srv/hold ]; do sleep 0.2; done
+[Service]
+StateDirectory=%p
+`;
+
+/** Leaves a finished restore of wiki-done, and one of wiki-slow that is under way. */
+async function beginRestores(lab: Lab): Promise<void> {
+  const sh = (command: string): Promise<string> => lab.sh(1, command);
+  await putFiles(lab, 1, {
+    '/srv/wiki/wiki-done.service': wikiService,
+    '/srv/wiki/wiki-slow.service': wikiService,
+  });
+  await sh('musterctl credential set wiki-backup.env </srv/backup.env');
+  await sh('musterctl apply --yes --project wiki /srv/wiki');
+  const backUp = (unit: string): Promise<string> =>
+    sh(
+      `cd /var/lib/${unit} && echo saved >note && musterctl data backup ${unit} && echo newest >note`,
+    );
+  await Promise.all([backUp('wiki-done'), backUp('wiki-slow')]);
+
+  await sh('musterctl data restore --yes wiki-done && touch /srv/hold');
+  await sh('systemd-run musterctl data restore --yes wiki-slow');
+  await untilText(() => sh('musterctl data status'), /Running RestoreCommand=/);
+}
+
 /**
  * Declares tests in which a release runs units with data, and the machine is then upgraded.
  * @param commit - the commit of the release
+ * @param hasUndo - whether the release knows `data undo`, so that it also runs restores
  */
-export function testUnitDataUpgradeFrom(commit: string): void {
+export function testUnitDataUpgradeFrom(commit: string, { hasUndo = false } = {}): void {
   const lab = new Lab(testLabName(`upd${commit.slice(0, 2)}`));
   const sh = (command: string): Promise<string> => lab.sh(1, command);
 
@@ -39,13 +69,14 @@ export function testUnitDataUpgradeFrom(commit: string): void {
     await sh('musterctl credential set shop-backup.env </srv/backup.env');
     await sh('musterctl apply --yes /srv/shop');
     await sh('echo before >/var/lib/db/note && musterctl data backup shop-db');
+    if (hasUndo) await beginRestores(lab);
     const invocations = (): Promise<string> =>
       sh('systemctl show -P InvocationID shop-db shop-worker muster-lease');
     const before = await invocations();
     expect(before.match(/\w+/g)).toHaveLength(3);
 
     const oldBuild = await runningBuild(lab, 1);
-    await sh(`dpkg --install ${currentBuild}/muster.deb`);
+    await sh(`dpkg --install ${currentBuild}/muster.deb && rm -f /srv/hold`);
     await cluster.settled();
     expect(await runningBuild(lab, 1)).not.toBe(oldBuild);
     // When this unit runs, the new agent has looked at all the others.
@@ -63,6 +94,21 @@ export function testUnitDataUpgradeFrom(commit: string): void {
     expect(series).toEqual([series?.[0], series?.[0]]);
     expect(await invocations()).toBe(before);
   });
+
+  if (hasUndo)
+    test('a restore that the release has begun ends, and one that it has finished is undone', async () => {
+      await untilText(() => sh('musterctl data status'), /wiki-slow.service +restore .* done/);
+      expect(await sh('systemctl is-active wiki-slow && cat /var/lib/wiki-slow/note')).toBe(
+        'active\nsaved',
+      );
+
+      await untilText(
+        () => sh('musterctl data status --copies'),
+        /wiki-done.service +\S+:replaced-/,
+      );
+      await sh('musterctl data undo --yes wiki-done');
+      expect(await sh('cat /var/lib/wiki-done/note')).toBe('newest');
+    });
 
   test('a snapshot of the release is listed and restored [nightly]', async () => {
     const [{ id }] = JSON.parse(await sh('musterctl data list shop-db -o json'));

@@ -1,0 +1,93 @@
+import type { ClusterSnapshot, MachineData, StickyPin } from '@muster/core';
+import { DataCopyReporter } from './copy-reporter.ts';
+
+const [unit, db] = ['db.service', '/var/lib/db'];
+const moved = `${db}.moved-20270101T120000Z`;
+const file = '[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\nSticky=yes\n';
+
+/** Machine `a`, which has had the unit. */
+function openMachine() {
+  const pins = new Map<string, StickyPin>();
+  const machineData = new Map<string, MachineData>();
+  const files = new Map([['h', file]]);
+  const snapshot = {
+    revision: 9,
+    units: new Map([[unit, { hash: 'h' }]]),
+    files,
+    pins,
+    machineData,
+  };
+  const view = { snapshot: () => snapshot as unknown as ClusterSnapshot, atLeast: async () => {} };
+  const machine = {
+    paths: [db],
+    isRunning: true,
+    calls: [] as string[],
+    pinTo: (id: string) => pins.set(unit, { unit, machine: id, modRevision: 1 }),
+    stored: () =>
+      machineData.get('a')?.directories.map(({ path, measured }) => [path, measured?.bytes]),
+    start: () => new DataCopyReporter(options as never),
+  };
+  const options = {
+    clock: { now: () => 5, monotonic: () => 0 },
+    machine: () => ({ id: 'a', hostname: 'a' }),
+    notedPins: () => [...pins.values()].map((pin) => ({ unit, machine: pin.machine, revision: 1 })),
+    unitData: () => new Map(machine.isRunning ? [[unit, [db]]] : []),
+    find: () => machine.paths.map((path) => ({ unit, directory: db, path })),
+    measure: async () => {
+      machine.calls.push('measure');
+      return { at: 5, bytes: 7, writtenAt: 3 };
+    },
+    units: {
+      cluster: async () => {
+        machine.calls.push('read');
+        return view;
+      },
+      dataOperations: {
+        hasMachineData: async () => machineData.has('a'),
+        writeMachineData: async (id: string, data: MachineData | null) => {
+          machine.calls.push('write');
+          if (data === null) machineData.delete(id);
+          else machineData.set(id, data);
+          return { type: 'written', revision: 0 };
+        },
+      },
+    },
+  };
+  return machine;
+}
+
+test('a machine that never had a sticky unit neither reads the cluster nor writes', async () => {
+  const machine = openMachine();
+  await machine.start().check();
+  expect(machine.calls).toEqual([]);
+});
+
+test('a copy is measured once, even across a restart, and its record goes with it', async () => {
+  const machine = openMachine();
+  machine.pinTo('b');
+  machine.paths = [moved];
+  const reporter = machine.start();
+  for (let round = 0; round < 3; round += 1) await reporter.check();
+  await machine.start().check();
+  expect(machine.calls).toEqual(['read', 'write', 'measure', 'write', 'read']);
+  expect(machine.stored()).toEqual([[moved, 7]]);
+
+  machine.paths = [];
+  await reporter.check();
+  expect(machine.stored()).toBeUndefined();
+});
+
+test('a directory is measured only while its unit is neither pinned nor running here', async () => {
+  const machine = openMachine();
+  const reporter = machine.start();
+  const sizeWith = async (pin: string, isRunning: boolean) => {
+    machine.pinTo(pin);
+    machine.isRunning = isRunning;
+    await reporter.check();
+    return machine.stored()?.[0]?.[1];
+  };
+  expect(await sizeWith('a', false)).toBeUndefined();
+  expect(await sizeWith('b', true)).toBeUndefined();
+  expect(await sizeWith('b', false)).toBe(7);
+  expect(await sizeWith('a', true)).toBeUndefined();
+});
