@@ -509,6 +509,7 @@ export {
   missingStartedInstances,
   projectDependencyWarnings,
 } from './projects/unit-dependencies.ts';
+export type { ProjectUnits } from './projects/unit-dependencies.ts';
 export {
   missingInstanceWarning,
   quotedSettingsLine,

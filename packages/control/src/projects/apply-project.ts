@@ -129,14 +129,10 @@ export async function planProject(
     origin: withCommit(origin, draft),
     subject: wanted.subject ?? null,
     restores: wanted.restores ?? null,
-    ...(isRestorePending(snapshot.restore) && isAllowedDuringHold(request)
-      ? { isHeld: true as const }
-      : {}),
+    ...(isRestorePending(snapshot.restore) && isAllowedDuringHold(request) && { isHeld: true }),
     ...(machinesTooOldFor(snapshot, 'atomic').length === 0 && { supportsAtomic: true }),
-    ...(wasRevisionUndone(snapshot, name, wanted) ? { wasUndone: true as const } : {}),
-    ...(wanted.assetWarnings.size > 0 && draft.last && hasUnitsOf(snapshot, draft.last, wanted)
-      ? { rebuildsLostFiles: true as const }
-      : {}),
+    ...(wasRevisionUndone(snapshot, name, wanted) && { wasUndone: true }),
+    ...(rebuildsLostFiles(draft) && { rebuildsLostFiles: true }),
     ...(request.sync && { appliedTrees: appliedBundlesReplacedBy(draft) }),
     changes: changes.map((change) => {
       const { unit } = change;
@@ -157,10 +153,16 @@ export async function planProject(
     others: withLeftDataWarnings(snapshot, preview.others),
     refusals: [...reasonsToRefuseApply(draft, forecast), ...secrets.refusals],
   };
-  // These warnings quote only the request, so a reader gets them too.
-  if (isReader) return withImpliedWarnings(redactPlanForReader(plan, draft, forecast), draft);
-  const whole = withImpliedWarnings(plan, draft);
-  return review?.(draft.limits === null ? request : withStoredFiles(draft), whole) ?? whole;
+  const shown = withImpliedWarnings(
+    isReader ? redactPlanForReader(plan, draft, forecast) : plan,
+    draft,
+  );
+  if (isReader || review === undefined) return shown;
+  return review(draft.limits === null ? request : withStoredFiles(draft), shown);
+}
+
+function rebuildsLostFiles({ snapshot, last, wanted }: RevisionDraft): boolean {
+  return wanted.assetWarnings.size > 0 && last !== null && hasUnitsOf(snapshot, last, wanted);
 }
 
 async function inspectSecrets(units: UnitRegistry, draft: RevisionDraft) {

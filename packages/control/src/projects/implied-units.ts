@@ -6,10 +6,9 @@ import {
   serializeUnitFile,
   templateOf,
 } from '@muster/core';
-import type { ClusterSnapshot, Project, UnitOption, WantedUnit } from '@muster/core';
+import type { ClusterSnapshot, Project, ProjectUnits, UnitOption, WantedUnit } from '@muster/core';
 import type { ProjectApplyRequest } from '@muster/protocol';
 import { isSameApartFromAssets } from './next-revision.ts';
-import type { WantedProjectContent } from './wanted-units.ts';
 
 /**
  * A directory implies more than it says: that a handler only waits, that a timer's instance needs
@@ -32,7 +31,7 @@ export interface DeployedUnits {
 export function deployedUnitsOf(
   snapshot: ClusterSnapshot,
   project: Project,
-  plain: WantedProjectContent,
+  plain: ProjectUnits,
 ): DeployedUnits {
   const revision = currentProjectRevision(snapshot, project);
   const find = (name: string) => revision?.units.get(name) ?? snapshot.units.get(name);
@@ -58,7 +57,7 @@ export function withOnDemandUnitsLoaded(
 /** Adds the instances that a timer, socket, path or `OnFailure=` starts. */
 export function withStartedInstances(
   requested: RequestedUnits,
-  content: WantedProjectContent,
+  content: ProjectUnits,
   deployed: DeployedUnits,
   isInLastRevision: (name: string) => boolean,
 ): RequestedUnits {
@@ -77,14 +76,13 @@ export function withStartedInstances(
 /** Adds the lines that keep units together with their mounts, slices and targets. */
 export function withDependencyLines(
   requested: RequestedUnits,
-  content: WantedProjectContent,
+  content: ProjectUnits,
   deployed: DeployedUnits,
 ): RequestedUnits {
   const texts = new Map(requested.map(({ name, file }) => [name, file]));
   const ownerOf = (name: string): string =>
     texts.get(name) === undefined ? (templateOf(name) ?? name) : name;
-  // A further instance of an unchanged template gets the same file as the others.
-  const lines = impliedDependencyLines(content, (name) => deployed.isChanged(ownerOf(name)));
+  const lines = impliedDependencyLines(content, (name) => deployed.isChanged(name));
   if (lines.size === 0) return requested;
 
   // A template gets the lines that all its instances need, so that they keep sharing its file.

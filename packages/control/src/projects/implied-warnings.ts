@@ -18,6 +18,7 @@ interface UnitWarning {
 /**
  * Warns of jobs that run although nothing asks for them, and of units that may lack others of their
  * project. Unchanged units are included, because `implied-units.ts` leaves them as they are.
+ * The warnings quote only the request, so a reader may see them.
  */
 export function withImpliedWarnings(plan: ProjectPlanBody, draft: RevisionDraft): ProjectPlanBody {
   const byUnit = groupBy(findWarnings(draft), ({ unit }) => unit);

@@ -11,6 +11,7 @@ import type {
   ClusterSnapshot,
   Project,
   ProjectRevision,
+  ProjectUnits,
   RevisionUnitEntry,
   RemovalPolicy,
   Revision,
@@ -21,7 +22,6 @@ import type {
 import { withOwnBundles } from '@muster/core/files';
 import { isRestorePending, keptCopiesOf } from '@muster/core/recovery';
 import type { ProjectApplyRequest } from '@muster/protocol';
-import type { WantedProjectContent } from './wanted-units.ts';
 
 type RevisionOptions = Pick<ProjectApplyRequest, 'prune' | 'adopt' | 'reset' | 'forgetRuns'>;
 
@@ -118,7 +118,7 @@ export function isDestroyedInHold(
 export function wasRevisionUndone(
   snapshot: ClusterSnapshot,
   project: string,
-  wanted: WantedProjectContent,
+  wanted: ProjectUnits & { readonly withoutImplied?: ProjectUnits },
 ): boolean {
   const stored = [...(snapshot.projectRevisions.get(project)?.values() ?? [])];
   stored.sort((a, b) => a.number - b.number);
@@ -133,7 +133,7 @@ export function wasRevisionUndone(
 export function hasUnitsOf(
   snapshot: ClusterSnapshot,
   { units }: ProjectRevision,
-  wanted: WantedProjectContent,
+  wanted: ProjectUnits,
 ): boolean {
   return (
     units.size === wanted.units.size &&
@@ -148,10 +148,10 @@ export function hasUnitsOf(
 export function isSameApartFromAssets(
   snapshot: ClusterSnapshot,
   before: WantedUnit,
-  wanted: WantedProjectContent,
+  wanted: ProjectUnits,
   unit: WantedUnit,
 ): boolean {
-  const own = (each: WantedUnit, files: WantedProjectContent['files']): WantedUnit => {
+  const own = (each: WantedUnit, files: ProjectUnits['files']): WantedUnit => {
     const text = files.get(each.hash);
     const file = text?.includes('\nAssets=') === true ? tryParseUnitFile(text) : null;
     return file === null ? each : { ...each, hash: hashUnitFile(withOwnBundles(file)) };

@@ -37,7 +37,7 @@ export interface ProjectUnits extends UnitsWithFiles {
  * | ---------- | ----------------------------------------------- | ---------------------------- |
  * | `mount`    | a mount that `of` requires                      | `unit` follow `of`           |
  * | `slice`    | a slice that `of` runs in                       | `unit` follow `of`           |
- * | `started`  | the target or mount that the trigger `of` starts | `of` follow `unit`           |
+ * | `started`  | the unit that the trigger `of` starts           | `of` follow `unit`           |
  * | `required` | in `Requires=`, and no service                  | nothing: the plan only warns |
  * | `wanted`   | in `Wants=`, or has `of` in `WantedBy=`         | nothing: the plan only warns |
  */
@@ -72,10 +72,8 @@ function dependenciesWithin(project: ProjectUnits): Dependency[] {
     return [
       ...as('mount', of.endsWith('.automount') ? [] : requiredMounts(file, of)),
       ...as('slice', enclosingSlices(file, of)),
-      // `companionWarnings` and `parseRequirements` cover the other types of units.
-      ...as('started', [{ unit: triggered, line: `its start of ${triggered}` }]).filter(
-        ({ unit }) => /\.(?:target|mount)$/.test(unit),
-      ),
+      ...as('started', [{ unit: triggered, line: `its start of ${triggered}` }]),
+      // `parseRequirements` warns of the other types of units.
       ...as('required', dependenciesIn(file, of, 'Unit', ['Requires', 'BindsTo'])).filter(
         ({ unit }) => /\.(?:target|slice|automount|swap)$/.test(unit),
       ),
@@ -89,6 +87,11 @@ function dependenciesWithin(project: ProjectUnits): Dependency[] {
   });
   const within = all.filter(({ of, unit }) => of !== unit && isWanted(of) && isWanted(unit));
   return [...groupBy(within, ({ of, unit }) => `${of} ${unit}`).values()].map(([first]) => first);
+}
+
+/** `impliedMachineOf` ties such a pair, and `companionWarnings` warns of it. */
+function isTriggerOfService({ kind, unit }: Dependency): boolean {
+  return kind === 'started' && !/\.(?:target|mount)$/.test(unit);
 }
 
 /** Tells which units are certainly on one machine. */
@@ -176,10 +179,11 @@ export function impliedDependencyLines(
     add(follower, fleetSection, 'MachineOf', peer);
     groups.join(follower, peer);
   };
-  for (const { kind, of, unit } of all) {
+  for (const dependency of all) {
+    const { kind, of, unit } = dependency;
     if (kind !== 'started' || !isChanged(of)) continue;
     if (mayArriveFirst(project, groups, of, unit)) add(of, fleetSection, 'MachineOf', unit);
-    else follow(of, unit);
+    else if (!isTriggerOfService(dependency)) follow(of, unit);
   }
 
   const needs = all.filter(({ kind }) => kind === 'mount' || kind === 'slice');
@@ -251,7 +255,7 @@ export interface DependencyWarning {
 
 /** Warns of the dependencies that `impliedDependencyLines` has not settled. */
 export function projectDependencyWarnings(project: ProjectUnits): DependencyWarning[] {
-  const all = dependenciesWithin(project);
+  const all = dependenciesWithin(project).filter((each) => !isTriggerOfService(each));
   if (all.length === 0) return [];
 
   const groups = new MachineGroups(project);

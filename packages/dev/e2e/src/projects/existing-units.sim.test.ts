@@ -157,6 +157,11 @@ describe('units that others start on demand', () => {
     expect(await machinesOf('web.service', 'mail@web.service', 'page.service')).toHaveLength(1);
   });
 
+  test('so is a job for the shutdown', async () => {
+    await apply({ 'bye.service': `${job}[Install]\nWantedBy=shutdown.target reboot.target` });
+    expect(await states()).toEqual({ 'bye.service': 'loaded' });
+  });
+
   test('muster.yaml can launch them', async () => {
     await apply(files);
     await apply({ 'muster.yaml': 'together: yes\nunits: { page: launched }' });
@@ -307,6 +312,14 @@ describe('the template of a timer', () => {
     const fewer = await read({ 'muster.yaml': 'units: { backup@.timer: [mail] }' });
     await cluster.apply({ ...fewer, prune: true });
     expect(Object.keys(await states()).filter((name) => name.includes('photos'))).toEqual([]);
+  });
+
+  test('with together: yes, an instance cannot reach a machine before its service', async () => {
+    await apply({ ...files, 'muster.yaml': `together: yes\n${files['muster.yaml']}` });
+    const { units, files: texts } = await cluster.snapshot();
+    const text = texts.get(units.get('backup@mail.timer')?.hash ?? '');
+    expect(text).toContain('MachineOf=backup@mail.service');
+    await apply({ 'muster.yaml': 'together: yes\nunits: { backup@.timer: [photos, mail, more] }' });
   });
 
   test('without instances, the advice is to name one of the timer', async () => {

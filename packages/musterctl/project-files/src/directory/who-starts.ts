@@ -19,9 +19,15 @@ export interface StartRelations {
   readonly enabled: ReadonlySet<string>;
   /** For each unit, the units of the directory that start it together with themselves. */
   readonly pulledInBy: ReadonlyMap<string, readonly string[]>;
-  /** The units in `OnFailure=` and `OnSuccess=`, with the templates of those that are instances. */
+  /**
+   * The units that an event starts: those in `OnFailure=` and `OnSuccess=`, with the templates of
+   * instances, and those for a shutdown or sleep.
+   */
   readonly handlers: ReadonlySet<string>;
 }
+
+const lateTargets =
+  /^(?:shutdown|reboot|halt|poweroff|kexec|final|sleep|suspend|hibernate|hybrid-sleep)\.target$/;
 
 export function startRelationsOf(files: readonly NamedFile[]): StartRelations {
   const units = files.filter(({ name }) => !parseUnitName(name).isTemplate);
@@ -41,8 +47,8 @@ export function startRelationsOf(files: readonly NamedFile[]): StartRelations {
     for (const other of unitsPulledIn(unit, name)) pull(other, name);
     for (const other of unitsThatEnable(unit, name)) {
       const own = byAlias.get(other);
-      if (own === undefined) enabled.add(name);
-      else pull(name, own);
+      if (own !== undefined) pull(name, own);
+      else (lateTargets.test(other) ? handlers : enabled).add(name);
     }
     for (const handler of handlersOf(unit, name))
       handlers.add(byAlias.get(handler) ?? handler).add(templateOf(handler) ?? handler);
