@@ -82,7 +82,7 @@ beforeEach(async () => {
   const file = '[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\nSticky=yes\n';
   await client.writeUnits([{ name: db, desiredState: 'launched', file }]);
   api.cluster.report(await api.cluster.assign(db, other));
-  await api.cluster.store.put(`/muster/home/${db}`, JSON.stringify({ machine: other }));
+  api.cluster.store.put(`/muster/home/${db}`, JSON.stringify({ machine: other }));
   await report(other, ['']);
   await report(here, ['', moved]);
 });

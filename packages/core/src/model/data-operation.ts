@@ -132,8 +132,9 @@ export type PreviousRestore = Omit<DataOperation, 'unit' | 'modRevision' | 'prev
 
 /** Returns the restore before an operation that has come to nothing, and otherwise the operation. */
 export function effectiveDataOperation(latest: DataOperation): DataOperation {
-  const { unit, modRevision, previous, phase, result } = latest;
-  const isVoid = phase === 'over' && (result === 'failed' || result === 'canceled');
+  const { unit, modRevision, previous, phase, result, hasStartFailed } = latest;
+  const isVoid =
+    phase === 'over' && !hasStartFailed && (result === 'failed' || result === 'canceled');
   return isVoid && previous !== undefined ? { ...previous, unit, modRevision } : latest;
 }
 

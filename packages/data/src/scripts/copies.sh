@@ -15,7 +15,7 @@ enter_parent() {
   fi
   parent=$(dirname "$path")
   expected=$(realpath "$root")${parent#"$root"}
-  cd -P "$parent"
+  cd -P "$parent" || exit
   [[ $PWD == "$expected" && ! -L $(basename "$path") ]] ||
     fail "$path is reached through a symbolic link, so it is left alone"
 }
