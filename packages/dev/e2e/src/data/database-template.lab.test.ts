@@ -77,6 +77,18 @@ test('a deploy migrates first, and neither it nor its undo restarts the database
   expect(await invocation()).toBe(before);
 });
 
+test('a frozen server is reported, and not restarted', async () => {
+  const pid = await sh('systemctl show -P MainPID shop-db');
+  await sh(`kill -STOP ${pid}`);
+  await untilText(() => sh('musterctl status'), /shop-db.service is unhealthy/, 120_000);
+  await sh(`kill -CONT ${pid}`);
+  await untilText(
+    () => sh('musterctl status --exit-code shop >/dev/null; echo healthy'),
+    'healthy',
+  );
+  expect(await sh('systemctl show -P MainPID shop-db')).toBe(pid);
+});
+
 test('a destroyed project returns to its data and its URL', async () => {
   await sh('musterctl destroy --yes --project shop; musterctl apply --yes units');
   expect(await page()).toBe('1\n2');
