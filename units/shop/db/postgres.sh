@@ -189,8 +189,12 @@ sub for_import {
   # Older versions do not know these.
   return '' if /^(SET transaction_timeout |\\(un)?restrict |SELECT \* FROM pg_catalog.pg_restore_)/;
 
-  # Heroku's dumps can lack the schema of their extensions.
-  print "CREATE SCHEMA IF NOT EXISTS heroku_ext;\n" if /^CREATE EXTENSION .* SCHEMA "?heroku_ext"?;/;
+  # One of Supabase's functions has this setting, which only a superuser may make.
+  $left_out{"the setting log_min_messages of $2"} = 1
+    if s/\A(CREATE FUNCTION ([^(\n]+).*\n    LANGUAGE .*\n)    SET "?log_min_messages"? TO .*\n/$1/;
+
+  # The dumps of Heroku and Supabase can lack the schema of their extensions.
+  print "CREATE SCHEMA IF NOT EXISTS $1;\n" if /^CREATE EXTENSION .* SCHEMA "?(heroku_ext|extensions)"?;/;
   # The application owns those extensions that it may create itself.
   return "DO \$extension\$ BEGIN $_ EXCEPTION WHEN insufficient_privilege THEN "
     . as_superuser($_) . "END \$extension\$;\n" if /^CREATE EXTENSION /;

@@ -250,6 +250,7 @@ GRANT SELECT ON invoices TO web;
 ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO web WITH GRANT OPTION;
 CREATE FUNCTION purge() RETURNS void LANGUAGE sql SECURITY DEFINER AS 'DELETE FROM audit';
 REVOKE ALL ON FUNCTION purge FROM PUBLIC;
+CREATE FUNCTION quiet() RETURNS int LANGUAGE sql SET log_min_messages = fatal AS 'SELECT 1';
 CREATE SCHEMA heroku_ext;
 CREATE EXTENSION unaccent SCHEMA heroku_ext;
 CREATE PUBLICATION everything FOR ALL TABLES;
@@ -282,6 +283,7 @@ SELECT count(*), (TABLE totals), (TABLE report), unaccent('ë') FROM invoices`;
       'Left out: the event trigger validate_extension',
       'Left out: the publication everything',
       'Left out: the schemas of the publication chosen',
+      'Left out: the setting log_min_messages of public.quiet',
       'Left out: the subscription feed',
       expect.stringMatching(/^Left out: the grants to web\./),
     ]);
