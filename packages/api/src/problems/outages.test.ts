@@ -39,7 +39,7 @@ test('a database that crashes comes before other units, and names its backup', a
   expect(database).toMatchObject({
     units: ['db.service'],
     remedy: expect.stringMatching(
-      /^Correct .*\nOnly if .* damaged.*loses.*data restore db.service/,
+      /^Correct .*\n.* only if .* damaged\.\nA restore loses .*: musterctl data restore db.service/,
     ),
   });
   expect(check?.units).toEqual(['db-check.service']);

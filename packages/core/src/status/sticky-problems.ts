@@ -1,7 +1,8 @@
-import { hasBackupStorage } from '../data/backup-job.ts';
 import { currentFactsOf } from '../data/directories.ts';
+import { wayBackLine, wayBackOf } from '../data/way-back.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { crashCodes, unitCodes } from './consequences.ts';
+import { failedRestoreAdvice } from './data-operation-problems.ts';
 import type { ClusterProblem, ProblemEvidence } from './finding.ts';
 import { isWantedService } from './service-impact.ts';
 
@@ -20,23 +21,25 @@ export function withStickyServicesFirst(
   return [...problems.slice(0, start), ...first, ...rest.filter((each) => !first.has(each))];
 }
 
-/** Mentions the backup of a service that crashes, because muster cannot tell if its data are damaged. */
+/** Offers other data for a service that crashes, because muster cannot tell if its own are damaged. */
 export function withRestoreAdvice(
   problem: ClusterProblem,
-  evidence: ProblemEvidence,
+  { snapshot, now }: ProblemEvidence,
 ): ClusterProblem {
-  const { snapshot } = evidence;
   // A rollout that the unit has stopped is the likelier cause, and has its own advice.
   if (!crashCodes.includes(problem.code) || problem.project !== undefined) return problem;
   const steps = failingStickyServices(problem, snapshot)
-    .filter((unit) => currentFactsOf(snapshot, unit).backup && hasBackupStorage(snapshot, unit))
-    .map(
-      (unit) =>
-        `Only if its log shows that its data are damaged, use its backup. A restore loses what was written since: musterctl data restore ${unit}`,
-    );
+    // These cases have their own advice too.
+    .filter((unit) => (snapshot.dataOperations.get(unit)?.phase ?? 'over') === 'over')
+    .filter((unit) => failedRestoreAdvice(snapshot, unit, now) === null)
+    .flatMap((unit) => wayBackOf(snapshot, unit, now));
   if (steps.length === 0) return problem;
-  const safeStep = problem.remedy ?? 'Correct the cause that its log shows.';
-  return { ...problem, remedy: [safeStep, ...steps].join('\n') };
+  const remedy = [
+    problem.remedy ?? 'Correct the cause that its log shows.',
+    'Go back to other data only if the log shows that its own are damaged.',
+    ...steps.map(wayBackLine),
+  ];
+  return { ...problem, remedy: remedy.join('\n') };
 }
 
 function failingStickyServices(
