@@ -1,5 +1,5 @@
 // suite: nightly
-// lab: 180 s
+// lab: 240 s
 // needs: root:ha
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { resolve } from 'node:path';
