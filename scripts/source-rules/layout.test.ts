@@ -21,7 +21,7 @@ const order: Readonly<Record<string, string>> = {
   host: 'runtime config state-files machine',
   provision: 'names credentials files probes',
   network: 'nftables isolation firewall encryption',
-  data: 'scripts machine operations',
+  data: 'scripts operations machine',
   ingress: 'haproxy proxy certificates',
   servers: 'dev-etcd members health maintenance backups notices',
   membership: 'setup address join restore',

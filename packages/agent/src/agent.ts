@@ -44,6 +44,7 @@ import type { Provider } from './prepare/provider.ts';
 import { createProviders } from './prepare/providers.ts';
 import type { ProviderOptions } from './prepare/providers.ts';
 import { UnitStateTracker } from './report/observed-states.ts';
+import type { BackupTimerOptions } from './report/timer-states.ts';
 import type { EventsSinceLastPass } from './report/observed-states.ts';
 import { UnitStatePublisher } from './report/publisher.ts';
 
@@ -55,7 +56,12 @@ const filesEveryMs = 30_000;
 const maxRestMs = 50;
 
 export interface AgentOptions
-  extends AutoPortOptions, ProviderOptions, ClientDrainOptions, UpHistoryOptions {
+  extends
+    AutoPortOptions,
+    ProviderOptions,
+    ClientDrainOptions,
+    UpHistoryOptions,
+    BackupTimerOptions {
   readonly registry: AgentRegistry;
   readonly systemd: Systemd;
   readonly prober: Prober;

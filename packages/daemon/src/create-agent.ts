@@ -1,9 +1,14 @@
 import { setMaxListeners } from 'node:events';
 import { join } from 'node:path';
 import { Agent, AddressRecordWatcher } from '@muster/agent';
-import { linkSignals } from '@muster/core';
+import { linkSignals, snapshotOrNull } from '@muster/core';
 import type { Log } from '@muster/core';
-import { openStorageProbe, openUnitDataHost, BackedUpUnitStartMarkers } from '@muster/data/machine';
+import {
+  openStorageProbe,
+  openUnitDataHost,
+  readSnapshotSummary,
+  BackedUpUnitStartMarkers,
+} from '@muster/data/machine';
 import type { Config } from '@muster/host';
 import { openNumberMapFile, writeFileAtomically } from '@muster/host';
 import type { IsolationController, TunnelController } from '@muster/network';
@@ -93,6 +98,7 @@ function assembleAgent(
     unitHost: openBundleMountHost(context),
     dataHost: openUnitDataHost(config.agent.manager, log, writeFileAtomically),
     emptyStarts: config.agent.manager === 'system' ? emptyStarts : undefined,
+    readSnapshots: (timer) => readOwnSnapshots(context, timer),
     hostClash: createConfinementCheck(context, isolation),
     firewall: firewall ?? undefined,
     tunnel: tunnel ?? undefined,
@@ -116,6 +122,14 @@ function assembleAgent(
     observer: metrics.agent,
   });
   return { agent, systemd, outage, environment, checkpoints, retirement, prober, log };
+}
+
+/** The default snapshot depends on the cluster and its latest restore, so both have to be known. */
+async function readOwnSnapshots({ registry, knownStore }: DaemonContext, timer: string) {
+  const cluster = (await knownStore.load().catch(() => null))?.clusterId;
+  const snapshot = snapshotOrNull(registry.agent);
+  if (cluster === undefined || snapshot === null) return undefined;
+  return readSnapshotSummary(timer, { cluster, restore: snapshot.restore ?? null });
 }
 
 export function createPodman(context: DaemonContext): Podman {

@@ -28,6 +28,10 @@ export type StorageAnswer = 'empty' | 'snapshots' | 'silent' | 'unset';
 /** The notes that a machine keeps on disk about each unit with `Backup=`. */
 export interface StartMarkerStore {
   inspect(group: BackupGroup): LocalDataState;
+  /** Whether the `replaced` directories are proven to be complete and current copies. */
+  isCopy(group: BackupGroup): Promise<boolean>;
+  /** Notes that the unit runs on its `intact` directories, which outdates all copies made so far. */
+  markRunning(unit: string): void;
   /** Makes the present directories `intact`, and ends `isWaiting`. */
   markStarted(group: BackupGroup): void;
   markWaiting(unit: string): void;
@@ -79,7 +83,7 @@ export class EmptyStartGuard implements Provider {
     this.#options = options;
     this.#loop = new ReconcileLoop({
       clock: options.clock,
-      pass: async () => this.#updateMarkers(),
+      pass: () => this.#updateMarkers(),
       resyncMs: 10_000,
       restMs: () => 1000,
       maxBackoffMs: 60_000,
@@ -183,7 +187,7 @@ export class EmptyStartGuard implements Provider {
     }
   }
 
-  #updateMarkers(): void {
+  async #updateMarkers(): Promise<void> {
     const { markers, log } = this.#options;
     for (const { unit, assignment, loaded } of this.#members) {
       const group = assignment?.backup;
@@ -191,8 +195,14 @@ export class EmptyStartGuard implements Provider {
       const state = markers.inspect(group);
       if (state === 'lost' || (state === 'new' && !isRunningOrChanging(loaded))) continue;
       // systemd creates a deleted directory again when it starts a unit by itself.
-      if (state === 'replaced' && !this.#hasStoppedMember(unit)) markers.noteAnswer(unit, 'unset');
+      if (state === 'replaced' && !this.#hasStoppedMember(unit)) {
+        const isCopy = await markers.isCopy(group);
+        // A restore may have marked the data meanwhile.
+        if (markers.inspect(group) !== 'replaced') continue;
+        if (!isCopy) markers.noteAnswer(unit, 'unset');
+      }
       markers.markStarted(group);
+      if (isRunningOrChanging(loaded)) markers.markRunning(unit);
       this.#askAgain(group).catch((err: unknown) =>
         log.warn({ err, unit }, 'cannot note the answer of the storage'),
       );

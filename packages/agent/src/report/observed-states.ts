@@ -15,6 +15,7 @@ import {
 } from './flaps.ts';
 import type { RestartHistory } from './flaps.ts';
 import { TimerTriggerTracker } from './timer-states.ts';
+import type { BackupTimerOptions } from './timer-states.ts';
 
 /** The events since the last pass that are not in the inputs. */
 export interface EventsSinceLastPass extends HealthPassContext {
@@ -42,7 +43,7 @@ export interface ObservedUnitState {
   readonly isPlain: boolean;
 }
 
-interface Options extends ClockAndLog {
+interface Options extends ClockAndLog, BackupTimerOptions {
   readonly systemd: Systemd;
   readonly bootId: string;
 }

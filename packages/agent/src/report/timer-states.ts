@@ -1,8 +1,20 @@
-import type { Clock, Systemd, SystemdTimerStatus, TimerJobRun, TimerState } from '@muster/core';
+import type {
+  Clock,
+  SnapshotSummary,
+  Systemd,
+  SystemdTimerStatus,
+  TimerJobRun,
+  TimerState,
+} from '@muster/core';
 import { isRunningOrChanging } from '../decide/predicates.ts';
 import type { UnitInput } from '../decide/unit-task.ts';
 
-interface Options {
+export interface BackupTimerOptions {
+  /** Returns what the latest backup of this timer has found in its repository. */
+  readonly readSnapshots?: (timer: string) => Promise<SnapshotSummary | undefined>;
+}
+
+interface Options extends BackupTimerOptions {
   readonly systemd: Pick<Systemd, 'timers' | 'pastRun'>;
   readonly clock: Pick<Clock, 'now'>;
 }
@@ -54,7 +66,11 @@ export class TimerTriggerTracker {
       const isSameUnit = known?.input.checkpoint?.incarnation === input.checkpoint?.incarnation;
       const before = (isSameUnit ? known?.state : undefined) ?? {};
       const next = nextState(before, reading, input);
-      const state = { ...next, previous: await this.#previousRun(job, before, next) };
+      const previous = await this.#previousRun(job, before, next);
+      // The cluster learns of a backup's end and of its snapshot in the same report.
+      const snapshots =
+        unit.endsWith('-backup.timer') && (await this.#options.readSnapshots?.(unit));
+      const state = { ...next, previous, ...(snapshots && { snapshots }) };
       this.#known.set(unit, { state, job, input, jobInput: all.get(job) });
     };
     await Promise.all(timers.map(read));

@@ -24,8 +24,8 @@ export const findUnitsAwaitingRestore: ProblemFinder = ({ snapshot, now }) => {
   });
 };
 
-/** Finds units that have started empty while it was unknown whether they have snapshots. */
-export const findUncheckedStarts: ProblemFinder = ({ snapshot }) =>
+/** Finds units that have started without an answer of their storage, or on a directory that may be new. */
+export const findUncheckedStarts: ProblemFinder = ({ snapshot, now }) =>
   [...snapshot.machines.values()].flatMap(({ id, uncheckedStarts = [] }) =>
     uncheckedStarts.flatMap(({ unit, hasSnapshots }) => {
       if (snapshot.assignments.get(unit)?.get(id)?.backup?.unit !== unit) return [];
@@ -33,17 +33,19 @@ export const findUncheckedStarts: ProblemFinder = ({ snapshot }) =>
       if (hasSnapshots)
         return {
           ...common,
-          title: `${unit} has started empty, although it has older snapshots`,
-          why: 'Its storage could not be asked at that time, or a directory was replaced while it ran.',
+          title: `${unit} may have started empty, although it has older snapshots`,
+          why: 'Its storage could not be asked at its start, or a directory was replaced with one that is not proven to be a complete copy. A restore passes over all snapshots since then.',
           remedy: [
-            `See the snapshots: musterctl data list ${unit}`,
-            'To keep the new data, back them up, and restore that snapshot with --snapshot.',
-            `Returning to the old data replaces what was written since the empty start: musterctl data restore ${unit}`,
+            `If the present data are the right ones, keep them. That loses nothing: musterctl data accept ${unit}`,
+            `Otherwise, see the snapshots: musterctl data list ${unit}`,
+            ...wayBackOf(snapshot, unit, now)
+              .filter(({ code }) => code === 'restore')
+              .map(wayBackLine),
           ].join('\n'),
         };
       return {
         ...common,
-        title: `${unit} has started empty, and may have older snapshots`,
+        title: `${unit} may have started empty, and may have older snapshots`,
         why: `${id} cannot read its storage, and keeps trying.`,
         remedy: `See why: musterctl data list ${unit}`,
       };

@@ -1,10 +1,12 @@
 import { readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import { tryOrNull } from '@muster/core';
-import type { BackupFault } from '@muster/core';
+import { backupUnitsOf, tryOrNull } from '@muster/core';
+import type { BackupFault, SnapshotSummary } from '@muster/core';
 import { withoutUrlSecrets } from '@muster/core/recovery';
+import { parseSnapshots, summarizeSnapshots } from '../operations/snapshots.ts';
+import type { ClusterIdentity } from '../operations/snapshots.ts';
 
 /** This must agree with backup-record.sh. */
-const directory = '/var/lib/.muster-backups';
+export const backupRecordDirectory = '/var/lib/.muster-backups';
 const maxErrorLength = 600;
 
 /** The facts that the backup script has noted about one unit on this machine. */
@@ -26,8 +28,10 @@ export interface BackupRecord {
 }
 
 export function readBackupRecords(): Map<string, BackupRecord> {
-  const units = tryOrNull(() => readdirSync(directory)) ?? [];
-  return new Map(units.sort().map((unit) => [unit, readRecord(`${directory}/${unit}`)]));
+  const units = tryOrNull(() => readdirSync(backupRecordDirectory)) ?? [];
+  return new Map(
+    units.sort().map((unit) => [unit, readRecord(`${backupRecordDirectory}/${unit}`)]),
+  );
 }
 
 function readRecord(path: string): BackupRecord {
@@ -48,21 +52,39 @@ function readRecord(path: string): BackupRecord {
 
 /** Returns the size of each unit's latest snapshot, and the time of its last good verification. */
 export function readBackupDetails() {
-  const units = tryOrNull(() => readdirSync(directory)) ?? [];
+  const units = tryOrNull(() => readdirSync(backupRecordDirectory)) ?? [];
   return units.map((unit) => {
-    const tags = tryOrNull(() => readFileSync(`${directory}/${unit}/tags`, 'utf8'));
+    const tags = tryOrNull(() => readFileSync(`${backupRecordDirectory}/${unit}/tags`, 'utf8'));
     const kib = /\bkib=(\d+)/.exec(tags ?? '')?.[1];
     return {
       unit,
       bytes: kib === undefined ? null : Number(kib) * 1024,
       // Each verification writes this file again, even within the same week.
-      verifiedAt: tryOrNull(() => statSync(`${directory}/${unit}/verified-week`).mtimeMs),
+      verifiedAt: tryOrNull(
+        () => statSync(`${backupRecordDirectory}/${unit}/verified-week`).mtimeMs,
+      ),
     };
   });
 }
 
+/** Returns the value of `TimerState.snapshots`, which is undefined if no backup here has left a list. */
+export function readSnapshotSummary(
+  timer: string,
+  own: ClusterIdentity,
+  records = backupRecordDirectory,
+): SnapshotSummary | undefined {
+  const summary = tryOrNull(() => {
+    const unit = readdirSync(records).find((name) => backupUnitsOf(name).timer === timer);
+    if (unit === undefined) return null;
+    const file = `${records}/${unit}/snapshots`;
+    const listedAt = Math.floor(statSync(file).mtimeMs);
+    return { listedAt, ...summarizeSnapshots(parseSnapshots(readFileSync(file, 'utf8')), own) };
+  });
+  return summary ?? undefined;
+}
+
 export function removeBackupRecord(unit: string): void {
-  rmSync(`${directory}/${unit}`, { recursive: true, force: true });
+  rmSync(`${backupRecordDirectory}/${unit}`, { recursive: true, force: true });
 }
 
 /** Returns the value of `Machine.backupFaults`. */

@@ -1,4 +1,4 @@
-export { readBackupDetails } from './backup-records.ts';
+export { readBackupDetails, readSnapshotSummary } from './backup-records.ts';
 export { BackupSupervisor } from './backup-supervisor.ts';
 export { listDiskImages, measureDiskImage } from './disk-images.ts';
 export { openUnitDataHost } from './unit-data-host.ts';

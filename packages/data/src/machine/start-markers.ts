@@ -6,16 +6,21 @@ import {
   readFileSync,
   rmSync,
   statSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
 import type { LocalDataState, StartMarkerStore, StorageAnswer } from '@muster/agent';
 import { errorCodeOf, tryOrNull } from '@muster/core';
 import type { BackupGroup, UncheckedStart } from '@muster/core';
+import { backupRecordDirectory } from './backup-records.ts';
+import { isProvenCopy } from './copy-proof.ts';
 import { imageFile, isMounted } from './disk-images.ts';
 
 interface DataDirectory {
   readonly path: string;
+  /** This is below /var/lib/private with `DynamicUser=`. */
+  readonly real: string;
   /** The birth time of the directory or its image, which tells it from one that has replaced it. */
   readonly birth: string;
   readonly hasData: boolean;
@@ -25,14 +30,17 @@ interface DataDirectory {
  * The files in which a machine remembers the starts of each unit with `Backup=`. markers.sh changes
  * them after a restore or move.
  * - `UNIT` says that it may start. It has a line with the birth time of each directory with data.
+ *   Its own modification time is when the unit was last seen running on those.
  * - `UNIT.waiting` says that it lacks its data, and has a backup.
  * - `UNIT.unchecked` says that it has started empty without an answer of the storage. It contains
  *   the latest answer.
  */
 export class BackedUpUnitStartMarkers implements StartMarkerStore {
   readonly #directory: string;
+  readonly #backupRecords: string;
 
-  constructor(directory = '/var/lib/.muster-started') {
+  constructor(directory = '/var/lib/.muster-started', backupRecords = backupRecordDirectory) {
+    this.#backupRecords = backupRecords;
     this.#directory = directory;
   }
 
@@ -40,12 +48,31 @@ export class BackedUpUnitStartMarkers implements StartMarkerStore {
     const marker = this.#read(group.unit);
     const directories = this.#directoriesOf(group);
     if (marker === null) return directories.some(({ hasData }) => hasData) ? 'unmarked' : 'new';
-    const births = new Map(
-      [...marker.matchAll(/^(\S+) (.+)\n/gm)].map(([, birth, path]) => [path, birth]),
-    );
-    const replaced = directories.filter(({ path, birth }) => (births.get(path) ?? birth) !== birth);
+    const replaced = replacedAmong(directories, marker);
     if (replaced.length === 0) return 'intact';
     return replaced.every(({ hasData }) => hasData) ? 'replaced' : 'lost';
+  }
+
+  async isCopy(group: BackupGroup): Promise<boolean> {
+    const { unit } = group;
+    const lastUsedAt = statSync(join(this.#directory, unit)).mtimeMs;
+    const inventory = join(this.#backupRecords, unit, 'files');
+    for (const { real, birth } of replacedAmong(
+      this.#directoriesOf(group),
+      this.#read(unit) ?? '',
+    )) {
+      const bornAt = Number(birth);
+      // The original may have changed if the unit still ran on it after the copy had begun.
+      if (!(bornAt > lastUsedAt)) return false;
+      if (!(await isProvenCopy({ path: real, bornAt }, inventory).catch(() => false))) return false;
+    }
+    return true;
+  }
+
+  markRunning(unit: string): void {
+    const now = new Date();
+    // On a read-only disk, the data cannot change either.
+    tryOrNull(() => utimesSync(join(this.#directory, unit), now, now));
   }
 
   markStarted(group: BackupGroup): void {
@@ -99,7 +126,7 @@ export class BackedUpUnitStartMarkers implements StartMarkerStore {
       // After a boot, an image is mounted only once its unit may start.
       const isHidden = image !== undefined && !isMounted(image);
       const hasData = isHidden ? !this.isWaiting(unit) : hasEntries(real);
-      return { path, birth: `${stats?.birthtimeMs ?? 'missing'}`, hasData };
+      return { path, real, birth: `${stats?.birthtimeMs ?? 'missing'}`, hasData };
     });
   }
 
@@ -112,6 +139,13 @@ export class BackedUpUnitStartMarkers implements StartMarkerStore {
     mkdirSync(this.#directory, { recursive: true });
     writeFileSync(join(this.#directory, name), text, { flush: true });
   }
+}
+
+function replacedAmong(directories: readonly DataDirectory[], marker: string): DataDirectory[] {
+  const births = new Map(
+    [...marker.matchAll(/^(\S+) (.+)\n/gm)].map(([, birth, path]) => [path, birth]),
+  );
+  return directories.filter(({ path, birth }) => (births.get(path) ?? birth) !== birth);
 }
 
 /** Reads only one entry, because a directory may have millions. */

@@ -1,5 +1,5 @@
 import type { DataRestorePlanBody } from '@muster/protocol';
-import { chooseSnapshot, matchSnapshot, parseSnapshots } from './snapshots.ts';
+import { chooseSnapshot, matchSnapshot, parseSnapshots, summarizeSnapshots } from './snapshots.ts';
 
 const tags = ['series=1', 'method=dump', 'kib=2'];
 const snapshots = parseSnapshots(
@@ -16,6 +16,9 @@ const choose = (id?: string, cluster = 'own') =>
 
 test("the default is the cluster's latest complete snapshot", () => {
   expect(choose()).toMatchObject({ id: 'aa02', method: 'dump', bytes: 2048 });
+  expect(summarizeSnapshots(snapshots, { cluster: 'own' })).toEqual({
+    chosen: { id: 'aa02', at: choose().at },
+  });
 });
 
 test("another cluster's snapshot has to be named", () => {
@@ -27,9 +30,13 @@ test.each(['aa', 'cc04'])('the ambiguous or incomplete snapshot %s is refused', 
   expect(() => choose(id)).toThrow('no single snapshot');
 });
 
-test.each(['repaired', 'start=unchecked', 'restore=other'])(
-  'a newer snapshot with the tag %s is not the default',
-  (tag) => {
+test.each([
+  ['repaired', 'partial'],
+  ['start=unchecked', 'empty-start'],
+  ['restore=other', 'other-copy'],
+])(
+  'a newer snapshot with the tag %s is not the default, and the summary says so',
+  (tag, reason) => {
     const newer = {
       id: 'ee06',
       time: '2027-02-01',
@@ -40,6 +47,10 @@ test.each(['repaired', 'start=unchecked', 'restore=other'])(
     const wish = { unit: 'db.service', cluster: 'own' };
     expect(chooseSnapshot(all, { ...wish, id: undefined }).id).toBe('aa02');
     expect(chooseSnapshot(all, { ...wish, id: 'ee' }).id).toBe('ee06');
+    expect(summarizeSnapshots(all, wish)).toMatchObject({
+      chosen: { id: 'aa02' },
+      newer: { id: 'ee06', reason },
+    });
   },
 );
 

@@ -1,5 +1,5 @@
 import { CommandFailedError, escapeControls, publicStatePath } from '@muster/core';
-import type { DataOperationState, DiskImage } from '@muster/core';
+import type { DataOperationState, DiskImage, SnapshotRef, SnapshotSummary } from '@muster/core';
 import { isOwnHistory } from '@muster/core/recovery';
 import type { DataRestorePlanBody } from '@muster/protocol';
 
@@ -26,7 +26,7 @@ export interface DataSnapshot {
   readonly isPartial: boolean;
 }
 
-interface ClusterIdentity {
+export interface ClusterIdentity {
   readonly cluster?: string;
   readonly restore?: Parameters<typeof isOwnHistory>[1];
 }
@@ -67,22 +67,46 @@ export function isOwnSnapshot(snapshot: DataSnapshot, own: ClusterIdentity): boo
   return snapshot.isRestoreUnknown === true || isOwnHistory(snapshot, own.restore ?? null);
 }
 
+/** Leaves out the snapshots that have lost data, and those of an empty start that would hide older data. */
+function trustedAmong(snapshots: readonly DataSnapshot[]): DataSnapshot[] {
+  const hidesOlderData = ({ isUnchecked, series, at }: DataSnapshot): boolean =>
+    isUnchecked &&
+    snapshots.some((old) => !old.isUnchecked && old.series !== series && old.at < at);
+  return snapshots.filter((each) => !each.isPartial && !hidesOlderData(each));
+}
+
+/** This decides both what a restore takes, and what `status` says that it will take. */
+function defaultAmong(snapshots: readonly DataSnapshot[], own: ClusterIdentity) {
+  return trustedAmong(snapshots).findLast((each) => isOwnSnapshot(each, own));
+}
+
+/** Returns the default of a restore, and the cluster's latest snapshot if that is another one. */
+export function summarizeSnapshots(
+  snapshots: readonly DataSnapshot[],
+  own: ClusterIdentity,
+): Omit<SnapshotSummary, 'listedAt'> {
+  const refOf = ({ id, at }: DataSnapshot): SnapshotRef => ({ id: id.slice(0, 8), at });
+  const chosen = defaultAmong(snapshots, own);
+  const latest = snapshots.findLast(({ cluster }) => cluster === own.cluster);
+  const summary = { chosen: chosen && refOf(chosen) };
+  if (latest === undefined || latest === chosen) return summary;
+  const flaw = latest.isPartial ? 'partial' : 'empty-start';
+  const reason = isOwnSnapshot(latest, own) ? flaw : 'other-copy';
+  return { ...summary, newer: { ...refOf(latest), reason } };
+}
+
 /** Returns the snapshot whose id begins with `id`, or without one the cluster's latest. */
 export function chooseSnapshot(
   snapshots: readonly DataSnapshot[],
   { unit, id, ...own }: ClusterIdentity & { unit: string; id: string | undefined },
 ): DataSnapshot {
-  const hidesOlderData = ({ isUnchecked, series, at }: DataSnapshot): boolean =>
-    isUnchecked &&
-    snapshots.some((old) => !old.isUnchecked && old.series !== series && old.at < at);
-  const candidates = snapshots.filter((each) => !each.isPartial && !hidesOlderData(each));
   const [chosen, second] =
     id === undefined
-      ? candidates.filter((each) => isOwnSnapshot(each, own)).slice(-1)
+      ? [defaultAmong(snapshots, own)]
       : snapshots.filter((each) => each.id.startsWith(id));
   if (chosen !== undefined && second === undefined) return chosen;
   const what = id === undefined ? 'snapshot from this cluster' : `single snapshot ${id}`;
-  const latest = id === undefined ? candidates.at(-1) : undefined;
+  const latest = id === undefined ? trustedAmong(snapshots).at(-1) : undefined;
   const example = latest ? `. The latest is --snapshot ${latest.id.slice(0, 8)}` : '';
   const remedy =
     snapshots.length === 0

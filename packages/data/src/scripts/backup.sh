@@ -315,6 +315,25 @@ forget_or_warn() {
   return 1
 }
 
+# Takes a fact, and a command that prints it. A failure leaves the fact unknown, and fails no backup.
+record_output() {
+  local file=$RECORD/$1
+  shift
+  if ! { "$@" >"$file.new" && mv "$file.new" "$file"; }; then
+    rm -f "$file.new" "$file" || true
+  fi
+}
+
+# musterd tells the cluster from this list which snapshot a restore will take.
+list_snapshots() {
+  watched "$PATIENCE" snapshots --json --no-lock
+}
+
+# copy-proof.ts compares this list with a directory that has replaced one of these.
+list_files() {
+  { find "$@" -type f -printf '%y %T@ %s %p\0' 2>/dev/null || true; } | head -z -n 100000
+}
+
 # Marks the draft with this tag as complete. Other snapshots expire only after the verification.
 finish_backup() {
   local series=$1 tag=$2 tags json id can_forget=true
@@ -327,11 +346,14 @@ finish_backup() {
   [[ -n $id ]] || fail 'the snapshot could not be marked as complete'
   record backed-up
   record tags "$tags" || true
+  record_output snapshots list_snapshots
+  record_output files list_files "${@:3}"
   mapfile -t drafts < <(snapshot_ids '"draft"' <<<"$json")
   ((${#drafts[@]} == 0)) || forget_or_warn "${drafts[@]}" || can_forget=false
 
   if [[ -n $REPAIR ]]; then
     finish_repair "$REPAIR"
+    record_output snapshots list_snapshots
   else
     verify_repository
   fi

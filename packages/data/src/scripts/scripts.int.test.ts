@@ -393,7 +393,25 @@ describe('backup', () => {
     );
     expect(output).toMatch(/warning: .*append-only.*is backed up/s);
     expect(read('/run/calls')).not.toContain('--prune');
-    expect(list(record)).toEqual(['backed-up', 'location', 'tags', 'verified-week']);
+    expect(list(record)).toEqual([
+      'backed-up',
+      'files',
+      'location',
+      'snapshots',
+      'tags',
+      'verified-week',
+    ]);
+  });
+
+  test('lists the snapshots even if the verification fails, and drops a list that it cannot renew', () => {
+    const damage = `[[ $1 != check ]] || { echo 'repository contains errors' >&2; exit 1; }`;
+    expect(() => backUpWith(damage)).toThrow('is damaged');
+    expect(read(`${record}/snapshots`)).toContain('0123456789');
+    expect(read(`${record}/files`)).toMatch(/^f [\d.]+ 4 \/var\/lib\/db\/file.$/);
+
+    fs.rmSync(join(root, record, 'damaged'));
+    expect(backUpWith(`[[ $* != 'snapshots --json --no-lock' ]] || exit 1`)).toContain('backed up');
+    expect(list(record)).not.toContain('snapshots');
   });
 
   test('any other failure to expire snapshots fails the job', () => {

@@ -1,4 +1,4 @@
-import { mergeTimerHistory } from '@muster/core';
+import { defaultSnapshotOf, mergeTimerHistory } from '@muster/core';
 import type { TimerRecord, TimerState } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
@@ -9,9 +9,9 @@ const file = '[Timer]\nOnCalendar=daily\nPersistent=yes\n';
 const say = (): void => undefined;
 
 /** The timer is on m1, and m2 is free. */
-function scene(text = file) {
+function scene(text = file, timer = name) {
   const clock = new VirtualClock({ turns: 0 });
-  const cluster = new PlannedCluster().machine('m1').file(name, text);
+  const cluster = new PlannedCluster().machine('m1').file(timer, text);
   cluster.settle();
   cluster.machine('m2');
   const timers = new Map<string, TimerRecord>();
@@ -34,16 +34,17 @@ function scene(text = file) {
     });
   const first = lead();
   const pass = async (updates = first) => {
-    const step = updates.decide({ ...cluster.snapshot(), timers }, new Set([name]));
+    const step = updates.decide({ ...cluster.snapshot(), timers }, new Set([timer]));
     await updates.write(step);
     const assigned = updates.stamped(cluster.applyPlan().changes).flatMap(({ assign }) => assign);
     return { wakeAt: step.wakeAt, assigned, onSecond: assigned.find((a) => a.machine === 'm2') };
   };
-  const report = (timer: TimerState, state = 'active') => {
-    cluster.state(name, 'm1', state, { timer });
+  const report = (reported: TimerState, state = 'active') => {
+    cluster.state(timer, 'm1', state, { timer: reported });
     return pass();
   };
-  return { clock, cluster, etcd, lead, pass, report, stored: () => timers.get(name) };
+  const snapshot = () => ({ ...cluster.snapshot(), timers });
+  return { snapshot, clock, cluster, etcd, lead, pass, report, stored: () => timers.get(timer) };
 }
 
 const fired = (at: number, result = 'success') => ({ stamp: at, last: at, run: { at, result } });
@@ -165,4 +166,39 @@ test('a backup that was stopped does not count as good, although systemd shows a
     return mergeTimerHistory({ ...snapshot, units }, timer, 9, running)?.lastSuccess;
   };
   expect([lastSuccessAfter(0), lastSuccessAfter(1)]).toEqual([5, undefined]);
+});
+
+describe('the default snapshot after the loss of the machine and of the leader', () => {
+  const chosen = { id: 'aa', at: 2 };
+  const newer = { id: 'bb', at: 6, reason: 'empty-start' };
+  const listed = { ...fired(5), snapshots: { listedAt: 7, chosen, newer } };
+  const known = { kind: 'known', ...chosen, newer, mayHaveNewer: false };
+
+  test.each<[string, TimerState[], object]>([
+    ['is the one that the last backup has found', [listed], known],
+    ['follows a list that comes after the result', [fired(5), listed], known],
+    ['stays after a failed backup', [listed, fired(9, 'exit-code')], known],
+    [
+      'may be outdated by a backup without a result',
+      [listed, fired(9, 'running')],
+      { ...known, mayHaveNewer: true },
+    ],
+    ['is unknown with 0.6.0', [fired(5)], { kind: 'unknown', lastSuccess: 5 }],
+    [
+      'is unknown after a backup without a list',
+      [listed, fired(9)],
+      { kind: 'unknown', lastSuccess: 9 },
+    ],
+    [
+      'may not exist',
+      [{ ...fired(5), snapshots: { listedAt: 7, newer } }],
+      { kind: 'none', newer },
+    ],
+  ])('%s', async (_, reports, expected) => {
+    const { clock, cluster, lead, pass, report, snapshot } = scene(file, 'db-backup.timer');
+    for (const each of reports) await report(each);
+    cluster.lose('m1');
+    await pass(lead());
+    expect(defaultSnapshotOf(snapshot(), 'db.service', clock.now())).toEqual(expected);
+  });
 });

@@ -137,13 +137,32 @@ describe('[nightly]', () => {
   test('a directory that systemd has created again is reported', async () => {
     await untilText(() => sh('cat /var/lib/.muster-started/web.service'), /lib\/db/);
     await sh('rm -r /var/lib/private/db; systemctl restart db');
-    await untilStatus(/web.service has started empty/);
+    await untilStatus(/web.service may have started empty/);
+  });
+
+  test('accepted data end the problem, and their snapshot is the default', async () => {
+    await sh('mv /mnt/shared/away /mnt/shared/all; echo between >/var/lib/db/rows');
+    const before = await untilStatus(/musterctl data accept web.service/).then(() =>
+      ctl('data backup wiki'),
+    );
+    const [, between] = /as the snapshot (\w+)/.exec(before) ?? [];
+    await untilStatus(/musterctl data restore web.service --snapshot/);
+    expect(await ctl('status')).not.toContain(`--snapshot ${between}`);
+    await sh('echo precious >/var/lib/db/rows');
+    expect(await ctl('data accept --yes wiki')).toMatch(/stay available.*is backed up/s);
+    await untilHealthy();
+    await sh('echo later >/var/lib/db/rows');
+    await ctl('data restore --yes wiki');
+    expect(await rows()).toBe('precious');
+    expect(await ctl('data list wiki')).toContain(between);
+    await untilHealthy();
+    await sh('mv /mnt/shared/all /mnt/shared/away');
   });
 
   test('without the storage, a unit starts with a problem, and its snapshots are not the default', async () => {
     await loseWiki();
     await ctl('apply --yes --timeout 3m wiki');
-    await untilStatus(/web.service has started empty, and may have older snapshots/);
+    await untilStatus(/web.service may have started empty, and may have older snapshots/);
     await sh('mv /mnt/shared/away /mnt/shared/all');
     await ctl('data backup wiki');
     await untilStatus(/although it has older snapshots/);

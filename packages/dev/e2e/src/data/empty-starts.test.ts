@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import type { StorageAnswer } from '@muster/agent';
 import type { Assignment, AwaitedData } from '@muster/core';
@@ -51,7 +51,7 @@ class GuardedMachine {
   }
 
   /** Assigns the unit anew, and asks for its start. */
-  async start(names = ['a', 'b']): Promise<this['state']> {
+  async start(names = ['a', 'b'], wasStarted = false): Promise<this['state']> {
     const backup = { unit, project: 'shop', paths: names.map((name) => `${this.root}/${name}`) };
     const assignment: Assignment = {
       unit,
@@ -65,7 +65,12 @@ class GuardedMachine {
       backup,
       modRevision: ++this.#revision,
     };
-    this.#guard.setUnits([{ unit, assignment, checkpoint: null, fileHash: null, loaded: null }]);
+    const { hash, desiredState, restarts, incarnation } = assignment;
+    const job = { bootId: 'b', answers: 1, pending: null, wasStarted, jobResult: 'done' } as const;
+    const checkpoint = wasStarted
+      ? { unit, hash, desiredState, restarts, incarnation, ...job }
+      : null;
+    this.#guard.setUnits([{ unit, assignment, checkpoint, fileHash: null, loaded: null }]);
     const step = this.#guard.need({ ...noOpTask(unit, assignment, ''), job: 'start' });
     const prepared = step?.({
       hash: '',
@@ -150,6 +155,23 @@ test('data that are copied by hand count only with the next request', async () =
   expect(machine.state).toEqual(waiting);
   expect(await machine.start()).toBe('started');
 });
+
+test.each([
+  [true, undefined],
+  [false, [{ unit, hasSnapshots: true }]],
+])(
+  'a directory that was replaced under a running unit, with the proof %s',
+  async (isCopy, unchecked) => {
+    machine.write('a');
+    await machine.start(['a'], true);
+    jest.spyOn(machine.markers, 'isCopy').mockResolvedValue(isCopy);
+    const marker = `${machine.root}/markers/${unit}`;
+    writeFileSync(marker, `1 ${machine.root}/a\n`);
+    await machine.clock.advance(30_000);
+    expect(readFileSync(marker, 'utf8')).not.toMatch(/^1 /);
+    expect(machine.markers.listUnchecked()).toEqual(unchecked);
+  },
+);
 
 test.each([
   ['unset', 'snapshots', [{ unit, hasSnapshots: true }]],

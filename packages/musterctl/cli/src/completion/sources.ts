@@ -121,6 +121,7 @@ export const operandCompletionSources: Readonly<
   'data list': [[units(isPinned)]],
   'data cancel': [[units(isPinned)]],
   'data get': [[units(isPinned)], []],
+  'data accept': [[units(isPinned)]],
   'data repair': [[units(isPinned)]],
   'data undo': [[units(isPinned)]],
   'data use-copy': [[units(isPinned)], []],

@@ -142,6 +142,11 @@ export const machineHelp = {
       'It reads all data, drops what is unreadable, and runs a backup, which uploads what the machine still has. Snapshots that still lack data are replaced with partial ones. It also accepts the loss of a repository.',
     examples: [['data repair wiki-db', 'ends the problem of a damaged repository']],
   },
+  'data accept': {
+    details:
+      'After a start that may have been empty, a restore passes over the newer snapshots. This command declares the present data to be the right ones, and takes a snapshot, which becomes the default. It removes no snapshot, and needs an admin.',
+    examples: [['data accept wiki-db', 'keeps a directory that you have copied to another disk']],
+  },
   'data status': {
     details:
       'It lists the latest operation of each unit, until a week after its end, or as long as it can be undone. Below them are the copies that moves and restores have left on the machines, with the time since their last write. As JSON, it has the operations, or the copies with --copies.',

@@ -7,6 +7,7 @@ import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { findMachine, machineArgHelp } from '@muster/cli-base/connection/find-machine';
+import { acceptData } from '../../data-operations/accept-data.ts';
 import { fetchBackupSecretName } from '../../data-operations/backup-secret.ts';
 import { listCopies, removeCopy, useCopy } from '../../data-operations/data-copies.ts';
 import { clusterIdentity, listSnapshots } from '../../data-operations/list-snapshots.ts';
@@ -131,6 +132,17 @@ function defineRepositoryVerbs(data: Command, context: CommandContext): void {
     .action(async (unit: string | undefined, options: OutputOptions, verb: Command) => {
       if (unit !== undefined) return repair(context, unit, verb.optsWithGlobals());
       if (await namesBackup(context, 'repair')) return showSnapshots(context, 'repair', options);
+      throw new UsageError('name a unit that "musterctl data list" lists');
+    });
+  data
+    .command('accept')
+    .description('keep the present data after a reported empty start, and back them up')
+    .argument('[unit]', unitHelp)
+    .addOption(yesOption())
+    .addOption(textFormatOption().hideHelp())
+    .action(async (unit: string | undefined, options: OutputOptions, verb: Command) => {
+      if (unit !== undefined) return accept(context, unit, verb.optsWithGlobals());
+      if (await namesBackup(context, 'accept')) return showSnapshots(context, 'accept', options);
       throw new UsageError('name a unit that "musterctl data list" lists');
     });
 }
@@ -346,6 +358,16 @@ async function getFile(
     const words = ['bash', '-c', dataRestoreScript, 'muster', 'get', ...step];
     await runInUnit(context, place.unit, words, { machine: place.machine, tty: false });
   });
+}
+
+async function accept(
+  context: CommandContext,
+  name: string,
+  options: ConfirmOptions & { readonly timeout?: number },
+) {
+  const backup = await findBackup(context, name);
+  await acceptData(context, backup, options);
+  await runInUnit(context, backupUnitsOf(backup.unit).job, [], { ...options, tty: false });
 }
 
 /** The backup's job does the repair, so that it goes on without musterctl. */
