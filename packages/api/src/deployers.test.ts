@@ -255,6 +255,58 @@ test('patterns and resumed journals reach only its own units', async () => {
   }
 });
 
+describe('a reader with logs', () => {
+  async function logIn(logs: string, name = 'ana'): Promise<ApiClient> {
+    const { token } = await cluster.root.createToken({ role: 'reader', name, logs });
+    const key = createKey();
+    const { ca, cert } = await joinCluster({ addresses: [cluster.first.url], token, key });
+    return cluster.client({ ca, cert, key });
+  }
+
+  async function read(client: ApiClient, unit: string, machine = workerId): Promise<string> {
+    let text = '';
+    const query = { machine, lines: 1 };
+    for await (const piece of client.journal(unit, query, new AbortController().signal))
+      text += Buffer.from(piece).toString();
+    return text;
+  }
+
+  const followed = { units: ['musterd.service', own, other], last: null };
+  const positions = [{ machine: workerId, from: 0, followed, added: null }];
+  const resumed = { follow: true, resume: { beganAt: 1, positions } };
+
+  test('of one project reads only its journals, also after a renewal', async () => {
+    const ana = await logIn('bank');
+    cluster.aheadMs = 2 * 24 * 3600_000;
+    expect(await ana.renewCertificate()).toMatchObject({ role: 'reader', logs: 'bank' });
+    expect(await read(ana, other)).toContain(other);
+    for (const request of [{}, { units: ['*'] }, resumed])
+      expect(new Set(await journalOf(ana, request))).toEqual(new Set([other]));
+    await expect(read(ana, own)).rejects.toMatchObject(forbidden);
+    await expect(journalOf(ana, { project: 'shop' })).rejects.toMatchObject(forbidden);
+    await expect(ana.unit(other)).rejects.toMatchObject(forbidden);
+    await expect(ana.retryProject('bank')).rejects.toMatchObject(forbidden);
+  });
+
+  test("of all projects gets no unit of the host, which the unit's machine checks too", async () => {
+    const ana = await logIn('*');
+    expect(await read(ana, own)).toContain(own);
+    expect(await journalOf(ana, resumed)).toEqual([`${own} ${other}`]);
+    expect(new Set(cluster.journalProjects)).toEqual(new Set(['*']));
+    await expect(read(ana, 'musterd.service')).rejects.toMatchObject({ code: 'not-found' });
+    await expect(read(ana, own, firstId)).rejects.toMatchObject(forbidden);
+  });
+
+  test('needs a name of its own, and machines that know the option', async () => {
+    const plain = cluster.client(await cluster.enrol('reader', 'ana'));
+    await expect(read(plain, own)).rejects.toMatchObject(forbidden);
+    await expect(logIn('*')).rejects.toThrow('ana has a certificate as reader;');
+    cluster.placed.addMachine('c'.repeat(32), '127.0.0.1', { recordVersion: 23 });
+    await cluster.bundleReplicas.seen();
+    await expect(logIn('*', 'bo')).rejects.toMatchObject({ code: 'older-version' });
+  });
+});
+
 test('a run is of a confined file of its own, and ends with the certificate', async () => {
   const run = async (inPath: string, unit = inPath) => {
     const place = { unit: inPath, machine: workerId, hostname: 'b', bootId: 'boot' };

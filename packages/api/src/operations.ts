@@ -48,13 +48,14 @@ const selfDescriptionOperations = defineOperations({
       summary:
         "Returns the version and state of this musterd, and the caller's role. It works without etcd.",
       isLocal: true,
-      handle: ({ caller: { role, project } }, { self, standing }): VersionBody => ({
+      handle: ({ caller: { role, project, logs } }, { self, standing }): VersionBody => ({
         version: self.version,
         recordVersion,
         machine: self.machineId,
         hostname: self.hostname,
         ...(role === null ? {} : { role }),
         ...(project === undefined ? {} : { project }),
+        ...(logs === undefined ? {} : { logs }),
         ...(standing === undefined ? {} : { standing: standing() }),
       }),
     },

@@ -70,6 +70,7 @@ export { yamlAliasTargets, yamlLimitProblem } from './text/yaml-limits.ts';
 // The records in etcd.
 export {
   accessRoles,
+  allProjects,
   generationFromSerial,
   isMachineRole,
   isRevoked,

@@ -1,4 +1,5 @@
 import {
+  allProjects,
   ConflictError,
   InvalidInputError,
   isLongLivedToken,
@@ -37,14 +38,16 @@ export function renderToken(token: JoinToken): TokenInfoBody {
   return { id, ...roleAndProjectOf(token), name, expiresAt, createdBy: origin.by };
 }
 
-type Rights = Pick<JoinToken, 'role' | 'project'>;
+type Rights = Pick<JoinToken, 'role' | 'project' | 'logs'>;
 
-export function roleAndProjectOf({ role, project }: Rights): Rights {
-  return project === undefined ? { role } : { role, project };
+export function roleAndProjectOf({ role, project, logs }: Rights): Rights {
+  return { role, ...(project !== undefined && { project }), ...(logs !== undefined && { logs }) };
 }
 
 /** Describes a role for messages, for example as `admin` or `deployer of shop`. */
-export function describeRole({ role, project }: Rights): string {
+export function describeRole({ role, project, logs }: Rights): string {
+  if (logs !== undefined)
+    return `${role} with ${logs === allProjects ? 'all logs' : `logs of ${logs}`}`;
   return project === undefined ? role : `${role} of ${project}`;
 }
 
@@ -69,6 +72,8 @@ export async function createToken(
         : `a token for ${role}s takes no project: only deployers are bound to one`,
     );
   }
+  if (wanted.logs !== undefined && role !== 'reader')
+    throw new InvalidInputError(`a token for ${role}s takes no logs: that option is for readers`);
   if (isMachineRole(role) !== (name === null)) {
     throw new InvalidInputError(
       name === null
@@ -98,11 +103,11 @@ export async function createToken(
 /** Refuses a second role for a name, so that the list of certificates shows what it may do. */
 export function assertOneRolePerName(
   holder: Identity | null,
-  { role, project }: Rights,
+  { role, project, logs }: Rights,
   now: number,
 ): void {
   if (holder === null || holder.revoked !== undefined || holder.expiresAt <= now) return;
-  if (holder.role === role && holder.project === project) return;
+  if (holder.role === role && holder.project === project && holder.logs === logs) return;
   throw new ConflictError(
     `${holder.name} has a certificate as ${describeRole(holder)}; take another name, or run "musterctl certificate revoke ${holder.name}" first`,
   );

@@ -62,8 +62,9 @@ export class AccessGate {
         const message = `the certificate of ${caller.name} ${problem ?? 'is not known to the cluster'}; ask an admin for a new token`;
         throw new ErrorWithHeaders('forbidden', message, { Connection: 'close' });
       }
-      const { project } = holder;
+      const { project, logs } = holder;
       if (caller.role === 'deployer' && project !== undefined) known = { ...caller, project };
+      if (caller.role === 'reader' && logs !== undefined) known = { ...caller, logs };
       // A run may last for days, so a revocation does not wait for its end.
       const isAwaited = isMutatingRequest(method, permission) && !isHttpUpgrade(req);
       this.#track(socket, { certificate, change: isAwaited ? res : null });

@@ -14,6 +14,8 @@ export interface Caller {
   readonly certificate: ClientCertificate | null;
   /** The project of a deployer. `AccessGate.identify` fills it in. */
   readonly project?: string;
+  /** The project whose journals a reader may read, or `allProjects`. It is filled in likewise. */
+  readonly logs?: string;
 }
 
 /** A certificate that the CA has signed. It may have been revoked. */

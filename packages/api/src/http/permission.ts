@@ -22,6 +22,8 @@ export interface EndpointAccessRule {
   readonly roles?: readonly AccessRole[] | 'anybody';
   /** Allows deployers within their project. If absent, deployers are treated like readers. */
   readonly deployers?: ProjectNameSource;
+  /** Allows readers with `logs`. The handler has to keep them to the units that this covers. */
+  readonly allowsLogReaders?: true;
   /** Only machines may call the operation, not even admins, and only servers serve it. */
   readonly isForMachines?: true;
   /** The handler checks for revocation, so that a revoked caller gets an answer too. */
@@ -53,7 +55,7 @@ export function allowsDeployers({ roles = [], deployers }: EndpointAccessRule): 
 
 /** Returns why a request is forbidden, or null if it is allowed. */
 export function whyForbidden(
-  { name, role, certificate }: Caller,
+  { name, role, certificate, logs }: Caller,
   { method, permission }: { readonly method: string; readonly permission: EndpointAccessRule },
   machineRole: MachineRole | null,
 ): string | null {
@@ -66,7 +68,8 @@ export function whyForbidden(
   }
   const isNamed =
     role === 'deployer' ? allowsDeployers(permission) : role !== null && roles.includes(role);
-  if (roles === 'anybody' || role === 'admin' || isNamed) {
+  const readsLogs = permission.allowsLogReaders === true && logs !== undefined;
+  if (roles === 'anybody' || role === 'admin' || isNamed || readsLogs) {
     if (permission.worksOnWorkers === true) return null;
     return isWorker && isMutatingRequest(method, permission) ? serversOnlyMessage : null;
   }
@@ -74,6 +77,8 @@ export function whyForbidden(
     return 'this needs a valid certificate of this cluster; "musterctl login" gets one with a token';
   }
   if (role === 'deployer') return `${name} acts as a deployer, and this needs an admin`;
+  if (certificate !== null && role === 'reader' && permission.allowsLogReaders === true)
+    return `${name} is a reader, and this needs an admin's certificate, or a reader's token with --logs`;
   if (certificate !== null) return `${name} is a ${role}, and this needs an admin's certificate`;
   if (isWorker) return serversOnlyMessage;
   return 'this socket is for readers, and this needs an admin: be root, or in the group muster';

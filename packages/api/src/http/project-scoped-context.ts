@@ -1,20 +1,26 @@
 import type { ControlContext } from '@muster/control/common/context';
+import { allProjects } from '@muster/core';
 import type { HttpExchange } from './exchange.ts';
 
 type Readers = Pick<ControlContext, 'inspector' | 'confinedTo'>;
 
 /**
  * Returns a context that limits reads of a status or journal to a deployer's project. The project
- * is passed to the unit's machine, which alone knows whether its host has a unit of that name.
+ * is passed to the unit's machine, which alone knows whether its host has a unit of that name. That
+ * matters for a reader with `logs` too, whose project reserves no names.
  */
 export function projectScopedContext<T extends Readers>(
   context: T,
   {
     caller,
     query,
-  }: { readonly caller: Pick<HttpExchange['caller'], 'project'>; readonly query: URLSearchParams },
+  }: {
+    readonly caller: Pick<HttpExchange['caller'], 'project' | 'logs'>;
+    readonly query: URLSearchParams;
+  },
 ): T {
-  const project = caller.project ?? query.get('confined');
+  const project =
+    caller.logs === undefined ? (caller.project ?? query.get('confined')) : allProjects;
   if (project === null) return context;
   const { inspector } = context;
   const confined: Readers = {

@@ -1,4 +1,5 @@
 import * as Type from '@sinclair/typebox';
+import { assertLogsCover } from '@muster/control/access/log-readers';
 import { perServer } from '@muster/control/common/context';
 import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
@@ -54,6 +55,7 @@ export const systemdQueryOperations = defineOperations({
     GET: {
       ...remoteInspection,
       deployers: 'copy',
+      allowsLogReaders: true,
       summary: 'Returns the journal of a unit on one machine, oldest entry first.',
       query: Type.Object({ ...unitStatusQuery.properties, ...journalQuery.properties }),
       errors: [...remoteInspection.errors, 'too-many-streams'],
@@ -102,6 +104,9 @@ async function inspectUnit(
   const requested = exchange.query.get('machine');
   const machine =
     requested === null ? await findMachine(name, context.units) : validateMachineId(requested);
+  const { logs } = exchange.caller;
+  if (logs !== undefined)
+    assertLogsCover((await context.units.cluster()).snapshot(), logs, { unit: name, machine });
   if (machine === context.self.machineId) return inspectLocalUnit(what, exchange, context);
 
   const search = new URLSearchParams(exchange.query);

@@ -1,7 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import { projectOwnsUnitName, wasUnitOnMachine } from '@muster/control/access/deployer-rights';
+import { logsCoverUnit } from '@muster/control/access/log-readers';
 import { perServer } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
+import { allProjects } from '@muster/core';
 import type { Clock, ClusterSnapshot } from '@muster/core';
 import type { JournalPosition, MergedJournalRequest } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/journal-schemas';
@@ -23,16 +25,17 @@ export const journalOperations = defineOperations({
     POST: {
       isReadOnly: true,
       deployers: 'journal',
+      allowsLogReaders: true,
       summary: 'Streams the journals of units from all their machines, merged by time.',
       description: 'Each line is one JSON object. One musterd serves 20 merged journals at a time.',
       errors: ['not-found', 'not-placed', 'too-many-streams'],
       handle: async (exchange, context) => {
         const asked = await readValidJson(exchange, schemas.journalRequest);
-        const { project } = exchange.caller;
+        const { caller } = exchange;
         const request =
-          project === undefined
+          caller.role === 'admin'
             ? asked
-            : narrowToProject((await context.units.cluster()).snapshot(), project, asked);
+            : narrowToCaller((await context.units.cluster()).snapshot(), caller, asked);
         await merged(context).run(() =>
           sendLines(exchange, context.clock, (signal) =>
             streamMergedJournal(projectScopedContext(context, exchange), request, signal),
@@ -88,30 +91,31 @@ async function sendLines(
 }
 
 /**
- * Narrows a deployer's request to its project. The positions of a resumed journal name units, too.
+ * Narrows the request of a deployer or reader. The positions of a resumed journal name units, too.
  * Units of other projects are dropped and not refused, because a unit may have been destroyed since.
  */
-function narrowToProject(
+function narrowToCaller(
   snapshot: ClusterSnapshot,
-  project: string,
+  { role, logs, project = logs ?? '' }: HttpExchange['caller'],
   request: MergedJournalRequest,
 ): MergedJournalRequest {
-  if ((request.project ?? project) !== project) {
-    throw new RequestError('forbidden', `a deployer of ${project} reads only its journals`);
+  const own = project === allProjects ? {} : { project };
+  if (project !== allProjects && (request.project ?? project) !== project) {
+    throw new RequestError('forbidden', `a ${role} of ${project} reads only its journals`);
   }
+  const covers = logs === undefined ? projectOwnsUnitName : logsCoverUnit;
   const { resume } = request;
-  if (resume === undefined) return { ...request, project };
+  if (resume === undefined) return { ...request, ...own };
   const positions = resume.positions.flatMap((position) => {
     const narrow = (part: JournalPosition['added']): JournalPosition['added'] => {
       const units = (part?.units ?? []).filter(
         (unit) =>
-          projectOwnsUnitName(snapshot, project, unit) &&
-          wasUnitOnMachine(snapshot, unit, position.machine),
+          covers(snapshot, project, unit) && wasUnitOnMachine(snapshot, unit, position.machine),
       );
       return part === null || units.length === 0 ? null : { ...part, units };
     };
     const followed = narrow(position.followed);
     return followed === null ? [] : { ...position, followed, added: narrow(position.added) };
   });
-  return { ...request, project, resume: { ...resume, positions } };
+  return { ...request, ...own, resume: { ...resume, positions } };
 }

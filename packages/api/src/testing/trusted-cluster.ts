@@ -45,6 +45,8 @@ export class TrustedCluster {
   readonly bundleReplicas = new TestBundleReplicas(this.placed);
   readonly runner = new ProcessRunner();
   readonly audit: object[] = [];
+  /** The project for which each journal was read. */
+  readonly journalProjects: (string | undefined)[] = [];
   /** The calls of the hooks that concern users of etcd. */
   readonly etcdCalls: string[] = [];
   readonly hooks: EtcdAccessHooks = {
@@ -111,7 +113,7 @@ export class TrustedCluster {
       'readDetails' | 'removeProjectData'
     > = {},
   ): Promise<Served> {
-    const { hooks, registry } = this;
+    const { hooks, registry, journalProjects } = this;
     const access = {
       role: role ?? 'server',
       registry: registry.access,
@@ -126,7 +128,8 @@ export class TrustedCluster {
       inspector: {
         status: async () => `on ${machineId}`,
         use: async () => [],
-        journal: async function* (unit, { forMerge }) {
+        journal: async function* (unit, { forMerge }, _signal, project) {
+          journalProjects.push(project);
           const MESSAGE = [unit, ...(forMerge?.moreUnits ?? [])].join(' ');
           yield Buffer.from(
             `${JSON.stringify({ MESSAGE, __REALTIME_TIMESTAMP: '1', __CURSOR: 'c' })}\n`,

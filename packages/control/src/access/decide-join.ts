@@ -60,6 +60,7 @@ export function decideJoinIdentity(facts: JoinFacts): Identity {
   const isSame =
     before?.role === role &&
     before.project === token.project &&
+    before.logs === token.logs &&
     before.revoked === undefined &&
     before.hasOldKeys !== true &&
     (machine === undefined || before.keyHash === keyHash);

@@ -32,7 +32,8 @@ export interface UnitUsage {
 
 /**
  * Reads details of this machine's units that are not stored in etcd, when a user asks for them. A
- * call for a confined `project` is refused if the host has units with its prefix.
+ * call for a confined `project` is refused if the host has units with its prefix. A call for
+ * `allProjects` is refused if the host has one of the named units.
  */
 export interface UnitInspector {
   /** Returns the output of `systemctl status`, also for units that failed or are not loaded. */

@@ -9,6 +9,9 @@ export function isMachineRole(role: AccessRole): role is MachineRole {
   return role === 'server' || role === 'worker';
 }
 
+/** The value of `logs` for a reader who may read the journals of all units of the cluster. */
+export const allProjects = '*';
+
 /** A certificate authority (CA), as PEM texts. */
 export interface CaKeyPair {
   readonly cert: string;
@@ -30,6 +33,8 @@ export interface JoinToken {
   readonly role: AccessRole;
   /** The project to which a deployer token is restricted. Absent for other roles. */
   readonly project?: string;
+  /** The project whose journals a reader may read, or `allProjects`. */
+  readonly logs?: string;
   /** The name for the certificates. Null for machine tokens, as machines use their ids. */
   readonly name: string | null;
   /** When the token expires, in ms since the epoch. */
@@ -44,6 +49,8 @@ export interface Identity {
   readonly role: AccessRole;
   /** A deployer's project. It is not in the certificates, so a change needs a new generation. */
   readonly project?: string;
+  /** As in the token. Like `project`, it cannot change within a generation. */
+  readonly logs?: string;
   /**
    * The generation is part of each certificate's serial number. It grows when a revoked identity is
    * readmitted or a machine joins with a new key. Certificates of lower generations stay revoked.

@@ -14,6 +14,13 @@ import {
 
 const role = enumOf(accessRoles);
 const project = Type.Optional(projectName);
+const logs = Type.Optional(
+  Type.String({
+    pattern: '^(\\*|[a-z0-9-]{1,63})$',
+    description: 'The project whose journals a reader may read, or `*` for all.',
+    fault: () => 'must be the name of a project, or *',
+  }),
+);
 const time = uint({ maximum: 8e15, description: 'In ms since the epoch.' });
 const details = Type.Record(Type.String(), Type.Unknown(), {
   description: 'What a machine and a server tell each other about etcd.',
@@ -57,6 +64,7 @@ export const issuedCertificatesResponse = namedObject('Credentials', {
   name: Type.String(),
   role,
   project,
+  logs,
   expiresAt: time,
   ca: Type.String(),
   cert: Type.String(),
@@ -68,6 +76,7 @@ export const issuedCertificatesResponse = namedObject('Credentials', {
 export const createTokenRequest = strictObject({
   role,
   project,
+  logs,
   name: Type.Optional(
     Type.String({
       pattern: '^(?![0-9a-f]{32}$)[A-Za-z0-9][A-Za-z0-9_.@-]{0,63}$',
@@ -90,6 +99,7 @@ export const tokenInfoResponse = namedObject('Token', {
   id: tokenId,
   role,
   project,
+  logs,
   name: nullable(Type.String()),
   expiresAt: time,
   createdBy: Type.String(),
@@ -108,6 +118,7 @@ export const identityResponse = Type.Object(
     name: Type.String(),
     role,
     project,
+    logs,
     hostname: nullable(Type.String()),
     state: enumOf(['valid', 'expired', 'revoked']),
     expiresAt: time,

@@ -47,6 +47,7 @@ export const versionResponse = namedObject('Version', {
   hostname: Type.String(),
   role: Type.Optional(enumOf(accessRoles, { description: 'The role of the caller.' })),
   project: optionalString('The project of a deployer.'),
+  logs: optionalString('The project whose journals a reader may read, or `*` for all.'),
   standing: optionalString('The state of this musterd in one line for people.'),
 });
 

@@ -12,9 +12,10 @@ const readAuthorities = field.tableReader<Authorities>({
   etcd: field.object(authorityFields),
 });
 
-const roleFields: field.FieldReaderTable<Pick<Identity, 'role' | 'project'>> = {
+const roleFields: field.FieldReaderTable<Pick<Identity, 'role' | 'project' | 'logs'>> = {
   role: field.oneOf(accessRoles),
   project: (f, name) => (f.text('role') === 'deployer' ? f.text(name) : undefined),
+  logs: field.optional(field.text),
 };
 
 const readToken = field.tableReader<JoinToken>({

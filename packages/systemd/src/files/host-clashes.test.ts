@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import {
   findHostDirectoryConflict,
+  findHostUnit,
   findLeftoverDirectory,
   findUnitWithProjectPrefix,
 } from './host-clashes.ts';
@@ -30,6 +31,17 @@ test('the files and directories of the project itself are no clash', () => {
     null,
     null,
   ]);
+});
+
+test("a unit is the host's if muster has written neither its file nor its template", () => {
+  const head = `# Written by muster, do not edit: it will be overwritten. sha1=${'0'.repeat(40)}`;
+  put('run/systemd/system/web.service', `${head}\n`);
+  put('etc/systemd/system/web.service.d/limits.conf');
+  put('usr/lib/systemd/system/ssh.service');
+  put('usr/lib/systemd/system/postgresql@.service');
+  expect(findHostUnit(['web.service', 'gone.service'], root)).toBeNull();
+  expect(findHostUnit(['web.service', 'ssh.service'], root)).toContain('/ssh.service');
+  expect(findHostUnit(['postgresql@main.service'], root)).toContain('/postgresql@.service');
 });
 
 test.each([

@@ -1,6 +1,6 @@
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, statSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
-import { tryParseUnitFile } from '@muster/core';
+import { templateOrName, tryParseUnitFile } from '@muster/core';
 import {
   hasProjectPrefix,
   unitOwnedDirectories,
@@ -47,6 +47,16 @@ export function findUnitWithProjectPrefix(
   if (!hasProjectPrefix(project, basename(found)))
     return `this machine has ${found} of its own: rename the unit to ${projectNamePrefix(project)}NAME`;
   return `this machine has ${found} of its own, but names with ${projectNamePrefix(project)} belong to a confined project: rename or remove it`;
+}
+
+/** Returns an error message if one of the units, or its template, is the host's and not muster's. */
+export function findHostUnit(units: readonly string[], root = '/'): string | null {
+  const names = new Set([...units, ...units.map(templateOrName)]);
+  const found = unitPaths(root).find(
+    (path) => names.has(basename(path)) && readManagedUnitFile(path) === null,
+  );
+  if (found === undefined) return null;
+  return `this machine has ${found} of its own, whose journal only an admin may read`;
 }
 
 /** `musterctl data restore` keeps units from starting with this drop-in, which locks.sh writes. */

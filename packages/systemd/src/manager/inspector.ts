@@ -1,8 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { UnitInspector, UnitUsage } from '@muster/core';
-import { InvalidInputError, SystemdUnavailableError } from '@muster/core';
-import { findUnitWithProjectPrefix } from '../files/host-clashes.ts';
+import { allProjects, InvalidInputError, SystemdUnavailableError } from '@muster/core';
+import { findHostUnit, findUnitWithProjectPrefix } from '../files/host-clashes.ts';
 import { defaultRuntimeDirectory } from '../files/locations.ts';
 import type { Environment, ManagerContext, ManagerKind } from '../files/locations.ts';
 import { runProgram } from '../programs/run-program.ts';
@@ -46,7 +46,9 @@ function refusePatterns(unit: string): void {
 }
 
 function refuseClash(project: string | undefined, units: readonly string[]): void {
-  const clash = project === undefined ? null : findUnitWithProjectPrefix(project, units);
+  if (project === undefined) return;
+  const clash =
+    project === allProjects ? findHostUnit(units) : findUnitWithProjectPrefix(project, units);
   if (clash !== null) throw new InvalidInputError(clash);
 }
 

@@ -82,6 +82,7 @@ export const authVerbsHelp = {
       'A token is shown only once, and works any number of times until it expires. Tokens for admins and servers give root on every machine. Readers see lists, events and metrics, but no unit files or journals.',
     examples: [
       ['token create reader prometheus', 'prints the command with which a reader logs in'],
+      ['token create reader ana --logs --project shop', 'lets ana read the logs of shop too'],
       ['token create worker --valid 7d', 'prints a join command that works for a week'],
     ],
   },

@@ -20,11 +20,13 @@ interface Site {
   readonly links: LoginLinks | null;
   /**
    * `canInspect` allows reading unit files and journals. musterd limits a deployer to `project`.
+   * `logs` allows only journals, and musterd limits them likewise.
    */
   readonly rights: {
     readonly canWrite: boolean;
     readonly canInspect: boolean;
     readonly project?: string | undefined;
+    readonly logs?: string | undefined;
   };
 }
 
@@ -77,10 +79,11 @@ async function route(site: Site, req: IncomingMessage, res: ServerResponse): Pro
     if (!res.writableFinished) gone.abort();
   });
   if (req.socket.destroyed) return;
-  if (call === 'GET /journal' && rights.canInspect)
+  const mayInspect = rights.canInspect || (rights.logs !== undefined && path.endsWith('/journal'));
+  if (call === 'GET /journal' && mayInspect)
     return sendText(res, followProjectJournal(client, query, gone.signal));
   const read = req.method === 'GET' ? findAllowedWebRead(path) : null;
-  if (read === null || (read.isSensitive && !rights.canInspect)) {
+  if (read === null || (read.isSensitive && !mayInspect)) {
     throw httpError(403, 'the page may not make this call; use musterctl');
   }
   const relayed = {

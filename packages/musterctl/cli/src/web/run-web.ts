@@ -25,14 +25,14 @@ export async function runWebServer(
 ): Promise<void> {
   const files = webAssets();
   // An older musterd has no roles, and lets every caller do everything.
-  const { role = 'admin', project } = await client.version();
+  const { role = 'admin', project, logs } = await client.version();
   const canInspect = role === 'admin' || project !== undefined;
   const isForTeam = listen !== undefined;
   const links = new LoginLinks(Date.now);
   const site = {
     client,
     files,
-    rights: { canInspect, canWrite: canInspect && !readOnly && !isForTeam, project },
+    rights: { canInspect, canWrite: canInspect && !readOnly && !isForTeam, project, logs },
     links: isForTeam ? null : links,
     guard: isForTeam ? reverseProxyGuard : loopbackGuard(trustedUids(environment)),
   };
@@ -43,6 +43,7 @@ export async function runWebServer(
       terminal.print(`unix:${listen}`);
       if (canInspect)
         terminal.printError('Whoever reaches this socket can read unit files and journals.');
+      if (logs !== undefined) terminal.printError('Whoever reaches this socket can read journals.');
     } else {
       const bound = await listenOnPort(server, port);
       const printLink = (): void =>

@@ -10,6 +10,8 @@ export interface UserPermissions {
   readonly canInspect: boolean;
   /** A deployer has these rights only for the units of this project. */
   readonly project?: string;
+  /** The project whose journals a reader may read, or `*` for all. */
+  readonly logs?: string;
 }
 
 export class RequestError extends Error {

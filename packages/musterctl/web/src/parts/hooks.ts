@@ -98,12 +98,16 @@ export function useRoutesDuringIngressProblem(): RoutesBody['routes'] {
   return usePolling(read, String(isNeeded), 15_000).value ?? noRoutes;
 }
 
-export function useRightsOnUnit(unit: string | undefined): UserPermissions {
+type Rights = UserPermissions & { readonly canReadLogs: boolean };
+
+export function useRightsOnUnit(unit: string | undefined): Rights {
   return useRightsOnProject(usePage().cluster.units.get(unit ?? '')?.body.project);
 }
 
-export function useRightsOnProject(project: string | null | undefined): UserPermissions {
+export function useRightsOnProject(project: string | null | undefined): Rights {
   const { rights } = usePage();
   const applies = rights.project === undefined || rights.project === project;
-  return applies ? rights : { canWrite: false, canInspect: false };
+  if (!applies) return { canWrite: false, canInspect: false, canReadLogs: false };
+  const isLogReader = rights.logs !== undefined && ['*', project].includes(rights.logs);
+  return { ...rights, canReadLogs: rights.canInspect || isLogReader };
 }

@@ -44,7 +44,7 @@ function ProblemCard({ problem, hasHeadline, inProject }: { problem: Problem } &
       </Heading>
       <Remark as="p" of={why} />
       {remedy && <Advice of={remedy} />}
-      {!isDeploying && example && rights.canInspect && <LastLines of={example} />}
+      {!isDeploying && example && rights.canReadLogs && <LastLines of={example} />}
       {project && project !== inProject && (
         <>
           {isDeploying && <RolloutProgress project={project} everyMs={15_000} />}

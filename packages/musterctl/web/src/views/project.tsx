@@ -32,7 +32,7 @@ function ProjectDetails({ of }: { of: Project }) {
   const { project, number, state } = of;
   const { cluster, rights } = usePage();
   const hasRoutes = cluster.answers.summary.counts.routes !== undefined;
-  const { canInspect } = useRightsOnProject(project);
+  const { canInspect, canReadLogs } = useRightsOnProject(project);
   const routes = useRoutesDuringIngressProblem();
   const { copies, problems, outcome, instances } = useMemo(
     () => projectHealth(cluster, of, routes),
@@ -63,7 +63,7 @@ function ProjectDetails({ of }: { of: Project }) {
         {canInspect && <Variables project={project} />}
       </div>
       <RevisionList of={of} outcome={outcome} />
-      {canInspect && (
+      {canReadLogs && (
         <section>
           <div class="tools">
             <h2>Log</h2>

@@ -52,7 +52,7 @@ export function UnitView({ name }: { name: string }) {
             {copies.length > 0 && <h2>Machines</h2>}
             <CopyList copies={copies} first={6} linkOf={linkOf} />
             {copies.length > 0 && <ResourceUsageTable key={name} of="unit" name={name} />}
-            {rights.canInspect && <JournalSection unit={name} copies={copies} />}
+            {rights.canReadLogs && <JournalSection unit={name} copies={copies} />}
             {unit && <WhyHere unit={unit} />}
             {unit && rights.canInspect && <FileSection unit={unit} />}
           </div>

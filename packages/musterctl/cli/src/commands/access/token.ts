@@ -1,6 +1,12 @@
 import { Argument, InvalidArgumentError } from 'commander';
 import type { Command } from 'commander';
-import { accessRoles, InvalidInputError, isMachineRole, parseTimeSpan } from '@muster/core';
+import {
+  accessRoles,
+  allProjects,
+  InvalidInputError,
+  isMachineRole,
+  parseTimeSpan,
+} from '@muster/core';
 import type { AccessRole } from '@muster/core';
 import type { TokenInfoBody } from '@muster/protocol';
 import { apiPort, idOfToken, describeRole } from '@muster/trust';
@@ -16,6 +22,7 @@ import { formatLocalDateTime } from '@muster/cli-base/output/time-text';
 
 interface CreateOptions extends EndpointOptions {
   readonly project?: string;
+  readonly logs?: true;
   /** The lifetime of the token, in seconds. */
   readonly valid?: number;
 }
@@ -28,7 +35,12 @@ export function defineTokenVerb(token: Command, context: CommandContext): void {
     .description('create a token for join or login')
     .addArgument(new Argument('<role>', 'the role that the token gives').choices(accessRoles))
     .argument('[name]', 'the name of the admin, deployer or reader')
-    .option('--project <name>', 'the project of a deployer', parseProjectName)
+    .option(
+      '--project <name>',
+      "the project of a deployer, or of a reader's logs",
+      parseProjectName,
+    )
+    .option('--logs', 'let a reader read the logs of all units, or of one --project')
     .option('--valid <time>', 'its lifetime, such as 30min or 7d (default: 24h)', parseValid)
     .addOption(textFormatOption())
     .action((role: AccessRole, name: string | undefined, _, command: Command) =>
@@ -57,7 +69,7 @@ export function defineTokenVerb(token: Command, context: CommandContext): void {
 
 async function create(
   { connect, environment, printResult }: CommandContext,
-  { valid, project, ...options }: CreateOptions,
+  { valid, project, logs, ...options }: CreateOptions,
   wanted: { readonly role: AccessRole; readonly name?: string },
 ): Promise<void> {
   const { role, name } = wanted;
@@ -68,16 +80,18 @@ async function create(
         : `a token for ${role}s takes no name: any number of machines can use it`,
     );
   }
-  if ((role === 'deployer') !== (project !== undefined)) {
+  if (logs && role !== 'reader')
+    throw new UsageError(`a token for ${role}s takes no --logs: that option is for readers`);
+  if (!logs && (role === 'deployer') !== (project !== undefined)) {
     throw new UsageError(
       project === undefined
         ? `name the project: token create deployer ${name} --project PROJECT`
-        : `a token for ${role}s takes no --project: only deployers are bound to one`,
+        : `a token for ${role}s takes no --project: only deployers are bound to one, and readers with --logs`,
     );
   }
   const request = {
     ...wanted,
-    ...(project === undefined ? {} : { project }),
+    ...(logs ? { logs: project ?? allProjects } : project !== undefined && { project }),
     ...(valid === undefined ? {} : { validSeconds: valid }),
   };
   const created = await connect().createToken(request);
