@@ -141,6 +141,8 @@ test('no route gives more of another project than a reader gets, or its secrets'
       ...['PUT', 'DELETE'].map((method) => `${method} /v1/credentials/{credential}`),
       ...['GET', 'PATCH'].map((method) => `${method} /v1/projects/{project}/variables`),
       'GET /v1/projects/{project}/build-limits',
+      'PUT /v1/projects/{project}/attempt',
+      'GET /v1/projects/{project}/attempt/log',
       'PUT /v1/projects/{project}/source',
       'POST /v1/credentials/{credential}/undo',
       'DELETE /v1/credentials/{credential}/previous',

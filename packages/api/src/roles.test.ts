@@ -92,6 +92,7 @@ const forReaders = [
   'GET /v1/moves',
   'GET /v1/projects',
   'GET /v1/projects/{project}',
+  'GET /v1/projects/{project}/attempt',
   'GET /v1/projects/{project}/revisions',
   'GET /v1/rebalance',
   'GET /v1/rebalance/plan',

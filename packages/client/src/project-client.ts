@@ -1,4 +1,5 @@
 import type {
+  AttemptRequest,
   BuilderRequest,
   LimitsRequest,
   ProjectApplyRequest,
@@ -39,6 +40,11 @@ export function projectClient(call: Call, postUnits: ReturnType<typeof unitFileP
     buildLimits: (project: string) => call('GET /v1/projects/{project}/build-limits', { project }),
     loadBuilder: (project: string, request: BuilderRequest) =>
       call('POST /v1/projects/{project}/builders', { project, body: request }),
+    /** Says what has become of the latest commit that a sync has found, also before the first revision. */
+    attempt: (project: string) => call('GET /v1/projects/{project}/attempt', { project }),
+    attemptLog: (project: string) => call('GET /v1/projects/{project}/attempt/log', { project }),
+    recordAttempt: (project: string, request: AttemptRequest) =>
+      call('PUT /v1/projects/{project}/attempt', { project, body: request }),
     recordProjectSource: (project: string, request: ProjectSourceRequest) =>
       call('PUT /v1/projects/{project}/source', { project, body: request }),
     removeProjectSource: (project: string) =>

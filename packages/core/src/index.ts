@@ -652,6 +652,20 @@ export {
   stuckRolloutMs,
 } from './projects/atomic-undo.ts';
 export type { AtomicRevision } from './projects/atomic-undo.ts';
+export { attemptSteps, maxAttemptErrorLength, maxAttemptLogLength } from './model/sync-attempt.ts';
+export type { AttemptStep, SyncAttempt, SyncRun } from './model/sync-attempt.ts';
+export {
+  attemptAfterReport,
+  attemptAfterRetry,
+  attemptFate,
+  commitPhases,
+  commitReasons,
+  failureOfStep,
+  isCommitHeld,
+  isCommitUndone,
+  undoHoldOf,
+} from './projects/commit-fate.ts';
+export type { AttemptFacts, UndoHold } from './projects/commit-fate.ts';
 export { planEarlyDestroys } from './projects/early-destroys.ts';
 export {
   describeBudgetExcess,

@@ -1,8 +1,9 @@
 import type { ProjectRegistry, UnitWriteResult } from '@muster/core';
 import { allProjectLimits } from '@muster/core/confinement';
 import type { RouteClaimWrite } from '@muster/core/routes';
+import { recordWrite } from './records/conditional-writes.ts';
 import type { ConditionalWrite } from './records/conditional-writes.ts';
-import { parseLimits } from './records/project-codec.ts';
+import { encodeAttempt, parseLimits } from './records/project-codec.ts';
 import {
   projectLimitsWrite,
   activateRevisionWrite,
@@ -39,7 +40,9 @@ export function projectRegistry(
   return {
     modRevision: async (name) => {
       const found = await read(
-        [keys.project(name), keys.limits(name), keys.lastClaim].map(singleKeyRange),
+        [keys.project(name), keys.attempt(name), keys.limits(name), keys.lastClaim].map(
+          singleKeyRange,
+        ),
       );
       return Math.max(0, ...found.map(({ modRevision }) => modRevision));
     },
@@ -59,6 +62,10 @@ export function projectRegistry(
     },
     forgetUnits: async (names) =>
       void (await writes.plain(names.map((name) => forgetUnitWrite(keys, name)))),
+    writeAttempt: async (project, expect, attempt) =>
+      revisionOf(
+        await writes.plain([recordWrite(keys.attempt(project), expect, attempt, encodeAttempt)]),
+      ),
     writeLimits: async (write) => revisionOf(await writes.plain([projectLimitsWrite(keys, write)])),
   };
 }

@@ -3,17 +3,21 @@ import { storeMergedAssets } from '@muster/control/files/merge-assets';
 import type { AssetMerge } from '@muster/control/files/merge-assets';
 import {
   applyProject,
+  currentSnapshot,
   isAllowedDuringHold,
   planProject,
 } from '@muster/control/projects/apply-project';
 import {
+  renderAttempts,
   renderProjects,
   renderRevisions,
   renderRollout,
 } from '@muster/control/projects/render-projects';
+import { recordAttempt, renderAttemptLog } from '@muster/control/projects/write-attempt';
 import { recordProjectSource, removeProjectSource } from '@muster/control/projects/write-source';
 import { withSystemdWarnings } from '@muster/control/units/lint-units';
 import { InvalidInputError } from '@muster/core';
+import { attemptRequest } from '@muster/protocol/schemas/attempt-schemas';
 import * as schemas from '@muster/protocol/schemas/project-schemas';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
@@ -73,6 +77,41 @@ export const projectOperations = defineOperations({
         // The refusals of an undo would quote stored files.
         if (request.units === undefined) throw new InvalidInputError('body must have units');
         return planProject({ ...writer, isReader: true }, name, request);
+      },
+    },
+  },
+  '/v1/projects/{project}/attempt': {
+    GET: snapshotGetOperation(
+      'Says what has become of the latest commit that a sync has found, if there is one.',
+      (snapshot, exchange, { explainer }) => {
+        const name = projectInPath(exchange);
+        const attempt = renderAttempts(snapshot, explainer).find(({ project }) => project === name);
+        return { revision: snapshot.revision, ...(attempt && { attempt }) };
+      },
+    ),
+    PUT: {
+      deployers: 'project',
+      summary: 'Records a step of a sync, if a timer of the cluster starts it.',
+      errors: ['conflict', 'store-full'],
+      handle: async (exchange, context) => {
+        const request = await readValidJson(exchange, attemptRequest);
+        const { caller, budget } = exchange;
+        return recordAttempt({ ...context, budget }, projectInPath(exchange), request, {
+          isDeployer: caller.role === 'deployer',
+          isDeployerLogin: caller.certificate?.roles.includes('deployer') === true,
+        });
+      },
+    },
+  },
+  '/v1/projects/{project}/attempt/log': {
+    GET: {
+      deployers: 'project',
+      summary: 'Returns the output of the build of that commit, and the error of its sync.',
+      errors: ['not-found'],
+      handle: async (exchange, context) => {
+        const name = projectInPath(exchange);
+        const snapshot = await currentSnapshot(context, name);
+        return renderAttemptLog(snapshot, name, exchange.caller.role === 'deployer');
       },
     },
   },

@@ -1,7 +1,9 @@
 import type { ControlContext } from '@muster/control/common/context';
+import { retryAttempt } from '@muster/control/projects/write-attempt';
 import { renderFailedChanges } from '@muster/control/rolling-updates/change-notes';
 import type { ChangeRetryTarget } from '@muster/control/rolling-updates/plan-retry';
 import { retryFailedChange } from '@muster/control/rolling-updates/retry-change';
+import { fallbackOnError, NotFoundError } from '@muster/core';
 import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
@@ -31,9 +33,10 @@ export const failedChangeOperations = defineOperations({
     POST: {
       changesUnits: true,
       deployers: 'project',
-      summary: 'Retries what has failed in the rollout of a project (202), if anything has.',
+      summary:
+        'Retries what has failed in the rollout of a project, and its failed or held commit (202), if there is any.',
       errors: retryErrors,
-      handle: (exchange, context) => retry(exchange, context, { project: projectInPath(exchange) }),
+      handle: retryProject,
     },
   },
 });
@@ -41,4 +44,16 @@ export const failedChangeOperations = defineOperations({
 async function retry(exchange: HttpExchange, context: ControlContext, target: ChangeRetryTarget) {
   const body = await retryFailedChange(writeContextOf(exchange, context), target);
   return sendJson(exchange.res, body.result === 'begun' ? 202 : 200, body);
+}
+
+async function retryProject(exchange: HttpExchange, context: ControlContext) {
+  const project = projectInPath(exchange);
+  const sync = await retryAttempt(context, project);
+  if (sync === null) return retry(exchange, context, { project });
+  // The project does not exist if its first commit has failed.
+  const rollout = await retryFailedChange(writeContextOf(exchange, context), { project }).catch(
+    fallbackOnError(NotFoundError, null),
+  );
+  const rest = rollout?.result === 'begun' ? rollout : { units: [], runAgain: [] };
+  return sendJson(exchange.res, 202, { ...sync, ...rest, result: 'begun' as const });
 }

@@ -16,7 +16,13 @@ import type {
   Unit,
 } from '@muster/core';
 import { describeErrorCheck } from '@muster/core/routes';
-import type { ProjectsBody, ProjectRevisionsBody, RolloutBody } from '@muster/protocol';
+import type {
+  AttemptBody,
+  ProjectsBody,
+  ProjectRevisionsBody,
+  RolloutBody,
+} from '@muster/protocol';
+import { attemptStatusOf, holdStatusOf } from './attempt-status.ts';
 import { followStatusOf } from './follow-status.ts';
 import { newVersionServing } from './new-version-serves.ts';
 import { progressOfChangedUnits, rolloutProgressByUnit } from './rollout-units.ts';
@@ -46,9 +52,25 @@ export function renderProjects(
     return [summaryOf(snapshot, project, revision, units)];
   });
   projects.sort((a, b) => (a.project < b.project ? -1 : 1));
-  const body = { revision: snapshot.revision, projects };
+  const firstAttempts = [...snapshot.attempts.keys()]
+    .filter((name) => !snapshot.projects.has(name))
+    .flatMap((name) => attemptStatusOf(snapshot, name, false) ?? []);
+  const body = {
+    revision: snapshot.revision,
+    projects,
+    ...(firstAttempts.length > 0 && { firstAttempts }),
+  };
   rendered.set(snapshot, body);
   return body;
+}
+
+/** Lists the latest attempts of all syncs, also of those whose project does not exist yet. */
+export function renderAttempts(
+  snapshot: ClusterSnapshot,
+  explainer: PlacementExplainer,
+): AttemptBody[] {
+  const { projects, firstAttempts = [] } = renderProjects(snapshot, explainer);
+  return [...projects.flatMap(({ attempt }) => attempt ?? []), ...firstAttempts];
 }
 
 /** Returns the rolling updates outside of rollouts that are stuck, by the rule for rollouts. */
@@ -166,15 +188,21 @@ function summaryOf(
   units: readonly RolloutUnitProgress[],
 ): Summary {
   const follows = followStatusOf(snapshot, project, revision);
-  const common = {
+  const status: Status & Pick<Summary, 'since'> = isRolledOut(project)
+    ? { state: 'done', why: null, since: project.doneAt ?? null }
+    : { ...rolloutStatusOf(snapshot, units), since: revision.origin.at ?? null };
+  const isStuck = status.state === 'stuck' && status.stuckAt?.isDuringReboot !== true;
+  const attempt = attemptStatusOf(snapshot, project.name, isStuck);
+  const hold = holdStatusOf(snapshot, project.name);
+  return {
     project: project.name,
     synced: project.synced ?? null,
     ...latestSourceOf(project, revision),
     ...(follows && { follows }),
+    ...(attempt && { attempt }),
+    ...(hold && { hold }),
+    ...status,
   };
-  if (isRolledOut(project))
-    return { ...common, state: 'done', why: null, since: project.doneAt ?? null };
-  return { ...common, ...rolloutStatusOf(snapshot, units), since: revision.origin.at ?? null };
 }
 
 function rolloutStatusOf(snapshot: ClusterSnapshot, units: readonly RolloutUnitProgress[]): Status {

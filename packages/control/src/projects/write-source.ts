@@ -7,6 +7,7 @@ import { retryOnConflict } from '../common/retry.ts';
 import { currentSnapshot } from './apply-project.ts';
 import { syncTimersOf, whySyncsStopped } from './follow-status.ts';
 import { noSuchProjectError } from './wanted-units.ts';
+import { removeAttempt } from './write-attempt.ts';
 
 /**
  * Records what a project follows. Nothing is written unless a running timer starts the unit, or
@@ -37,10 +38,11 @@ export function recordProjectSource(
 }
 
 /** Forgets what a project follows. Its units stay as they are. */
-export function removeProjectSource(
+export async function removeProjectSource(
   context: Pick<WriteContext, 'units'>,
   name: string,
 ): Promise<ProjectSourceWrittenBody> {
+  await removeAttempt(context, name);
   return updateProject(context, name, (_, { source, ...rest }) => (source ? rest : null));
 }
 

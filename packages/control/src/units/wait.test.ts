@@ -102,6 +102,7 @@ class View {
       releases: new Map(),
       dataOperations: new Map(),
       machineData: new Map(),
+      attempts: new Map(),
       updateGroups: new Map(),
       packageUpdates: new Map(),
       limits: new Map(),

@@ -19,6 +19,7 @@ import type { Rebalance, RequestedMoves } from '../model/move.ts';
 import type { AlertState, NotifySettings } from '../model/notify.ts';
 import type { PackageUpdates } from '../model/package-updates.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
+import type { SyncAttempt } from '../model/sync-attempt.ts';
 import type { AcmeAccount, ProxyReport, RouteHost } from '../model/route.ts';
 import type { TimerRecord } from '../model/timer.ts';
 import type { Digest, BundleReplicas, Bundle, BundleCopyRecord } from '../model/bundle.ts';
@@ -110,6 +111,8 @@ export interface ClusterSnapshot {
   /** The directories of sticky units on each machine, including the machines that are down. */
   readonly machineData: ReadonlyMap<string, MachineData>;
   readonly projects: ReadonlyMap<string, Project>;
+  /** The latest commit that a sync has found, by project. */
+  readonly attempts: ReadonlyMap<string, SyncAttempt>;
   /** The limits, by project. `allProjectLimits` adds the projects whose record is corrupt. */
   readonly limits: ReadonlyMap<string, StoredLimits>;
   /** The stored revisions, by project and then by revision number. */

@@ -1,6 +1,7 @@
 import type { LimitsByProject, StoredLimits } from '../model/limits.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { RouteClaimWrite } from '../model/route.ts';
+import type { SyncAttempt } from '../model/sync-attempt.ts';
 import type { Revision } from '../model/unit.ts';
 
 /** A write that points a project to a new revision. */
@@ -28,7 +29,7 @@ export interface ProjectLimitsWrite {
 
 /** The API's access to projects. */
 export interface ProjectRegistry {
-  /** Reads from etcd the last revision that changed the project, any limits or any claim, or 0. */
+  /** Reads from etcd the last revision that changed the project, its attempt, limits or any claim, or 0. */
   modRevision(name: string): Promise<Revision>;
   /**
    * Stores unit files ahead of a revision. If none follows, they are deleted after 10 minutes.
@@ -47,4 +48,10 @@ export interface ProjectRegistry {
   forgetUnits(names: readonly string[]): Promise<void>;
   /** Returns the revision of the transaction. Null if an expected record has changed. */
   writeLimits(write: ProjectLimitsWrite): Promise<Revision | null>;
+  /** Sets or removes the record. Returns null unless it still has the mod revision `expect`. */
+  writeAttempt(
+    project: string,
+    expect: Revision,
+    attempt: SyncAttempt | null,
+  ): Promise<Revision | null>;
 }

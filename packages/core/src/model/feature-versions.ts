@@ -67,6 +67,7 @@ const firstVersions = {
   wildcardRoutes: 23,
   routeOnly: 23,
   dataCopies: 24,
+  attempts: 24,
   logReaders: 24,
 } as const;
 

@@ -29,4 +29,5 @@ export const rolloutRetryResponse = namedObject('Retry', {
   number: optionalUint('For a project: its current revision.'),
   units: stringList('The launched units of the update. Sorted.'),
   runAgain: stringList('Failed jobs with `Once=yes` that run again. Sorted.'),
+  commit: optionalString('The commit that the next sync tries again, if that is what was retried.'),
 });

@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import * as access from './access-schemas.ts';
+import * as attempts from './attempt-schemas.ts';
 import * as backup from './backup-schemas.ts';
 import * as builds from './build-schemas.ts';
 import * as bundles from './bundle-schemas.ts';
@@ -198,6 +199,12 @@ export const endpoints = {
     response: projects.projectAppliedResponse,
     statuses: [200, 202],
   },
+  'GET /v1/projects/{project}/attempt': { response: attempts.attemptResponse },
+  'PUT /v1/projects/{project}/attempt': {
+    body: attempts.attemptRequest,
+    response: projects.projectSourceWrittenResponse,
+  },
+  'GET /v1/projects/{project}/attempt/log': { response: attempts.attemptLogResponse },
   'PUT /v1/projects/{project}/source': {
     body: projects.projectSourceRequest,
     response: projects.projectSourceWrittenResponse,

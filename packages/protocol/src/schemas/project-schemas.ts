@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { desiredStates, projectNamePattern, rollingRestartOrders } from '@muster/core';
+import { attemptStatus, undoHold } from './attempt-schemas.ts';
 import { machine, origin, reason, revision, snapshotResponse } from './common-responses.ts';
 import { bringsFiles, hasAccessRules, unitName } from './requests.ts';
 import {
@@ -273,6 +274,8 @@ const rollout = {
   project: projectName,
   synced: Type.Optional(nullableString('Identifies the units that a sync brought last.')),
   follows: Type.Optional(followStatus),
+  attempt: Type.Optional(attemptStatus),
+  hold: Type.Optional(undoHold),
   ...source,
   state: enumOf(['rolling', 'stuck', 'done'], {
     description: '`stuck`: work remains, but nothing is in progress.',
@@ -290,6 +293,9 @@ const rollout = {
 
 export const projectsResponse = snapshotResponse('Projects', {
   projects: Type.Array(Type.Object(rollout)),
+  firstAttempts: Type.Optional(
+    Type.Array(attemptStatus, { description: 'The attempts for projects that do not exist yet.' }),
+  ),
 });
 
 const failure = optionalObject('Only if the state is `failed`.', {

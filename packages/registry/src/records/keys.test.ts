@@ -104,6 +104,7 @@ test.each([
     '/muster/machine-data/m1',
     { type: 'machineData', machine: 'm1' },
   ],
+  ['an attempt', keys.attempt('p'), '/muster/attempt/p', { type: 'attempt', project: 'p' }],
   ['packages', keys.packages('g'), '/muster/packages/g', { type: 'packages', group: 'g' }],
   ['a group', keys.updates('g'), '/muster/updates/g', { type: 'updates', group: 'g' }],
   ['a project', keys.project('p'), '/muster/project/p', { type: 'project', project: 'p' }],

@@ -10,7 +10,7 @@ import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
 import { parseEncryption } from './encryption-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
-import { parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
+import { parseAttempt, parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
 import { parseMachineData } from './machine-data-codec.ts';
 import { parseMaintenance, parseServerTurn, parseUpdateGroup } from './maintenance-codec.ts';
 import { parseRequestedMoves, parseRebalance } from './move-codec.ts';
@@ -122,6 +122,7 @@ export const recordKinds = {
     hasEvents,
   }),
   project: namedRecordKind(['project', 'project'], parseProject, { field: 'projects', hasEvents }),
+  attempt: namedRecordKind(['attempt', 'project'], parseAttempt, { field: 'attempts' }),
   limits: namedRecordKind(['limits', 'project'], parseLimits, { field: 'limits' }),
   revision: twoPartRecordKind(['revision', 'project', 'number'], parseProjectRevision, {
     field: 'projectRevisions',

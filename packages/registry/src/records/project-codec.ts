@@ -1,4 +1,4 @@
-import { desiredStates, groupBy, parseRecord, removalPolicies } from '@muster/core';
+import { attemptSteps, desiredStates, groupBy, parseRecord, removalPolicies } from '@muster/core';
 import type {
   JsonFields,
   Handover,
@@ -6,6 +6,7 @@ import type {
   Project,
   ProjectRevision,
   RevisionUnitEntry,
+  SyncAttempt,
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type { StoredKey } from '../store/store.ts';
@@ -35,6 +36,32 @@ export const { encode: encodeProject, parse: parseProject } = namedCodec<Project
   ),
   notUndone: field.optional(field.object({ number: field.count, why: field.text })),
 });
+
+export const { encode: encodeAttempt, parse: parseAttempt } = namedCodec<SyncAttempt, 'project'>(
+  'project',
+  {
+    unit: field.text,
+    commit: field.text,
+    subject: field.optional(field.text),
+    author: field.optional(field.text),
+    committedAt: field.optional(field.count),
+    step: field.oneOf([...attemptSteps, 'retry']),
+    since: field.count,
+    run: field.object({
+      machine: field.text,
+      invocationId: field.text,
+      at: field.count,
+      revision: field.count,
+    }),
+    seenAt: field.count,
+    retries: field.count,
+    failedStep: field.optional(field.oneOf(attemptSteps)),
+    releasedUndo: field.optional(field.count),
+    isByDeployer: field.flag,
+    error: field.text,
+    log: field.text,
+  },
+);
 
 /** To keep the record small, `desiredState` is left out for launched units. */
 export function encodeProjectRevision(

@@ -11,7 +11,12 @@ import { recordKinds } from './kinds.ts';
 import type { RecordKindName, RecordKinds } from './kinds.ts';
 import { encodeLeader, encodeFirewall } from './codec.ts';
 import { encodeEncryption } from './encryption-codec.ts';
-import { encodeLimits, encodeProject, encodeProjectRevision } from './project-codec.ts';
+import {
+  encodeAttempt,
+  encodeLimits,
+  encodeProject,
+  encodeProjectRevision,
+} from './project-codec.ts';
 import { encodeMaintenance, encodeServerTurn, encodeUpdateGroup } from './maintenance-codec.ts';
 import { encodeRequestedMoves, encodeRebalance } from './move-codec.ts';
 import { encodeBackupStorage } from './backup-storage-codec.ts';
@@ -75,6 +80,7 @@ const encoders: {
   machineData: encodeMachineData,
   packages: encodePackageUpdates,
   project: encodeProject,
+  attempt: encodeAttempt,
   limits: encodeLimits,
   revision: encodeProjectRevision,
   restore: encodeRestore,

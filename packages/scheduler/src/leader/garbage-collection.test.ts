@@ -59,6 +59,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     releases: new Map(),
     dataOperations: new Map(),
     machineData: new Map(),
+    attempts: new Map(),
     updateGroups: new Map(),
     packageUpdates: new Map(),
     limits: new Map(),

@@ -283,6 +283,7 @@ export class PlannedCluster {
       limits: this.limits,
       dataOperations: new Map(),
       machineData: new Map(),
+      attempts: new Map(),
       updateGroups: this.updateGroups,
       packageUpdates: new Map(),
       ...this.#projects,

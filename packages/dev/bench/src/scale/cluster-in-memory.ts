@@ -148,6 +148,7 @@ export class ClusterInMemory {
       releases: new Map(),
       dataOperations: new Map(),
       machineData: new Map(),
+      attempts: new Map(),
       updateGroups: new Map(),
       packageUpdates: new Map(),
       limits: new Map(),

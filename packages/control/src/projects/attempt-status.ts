@@ -1,0 +1,70 @@
+import {
+  attemptFate,
+  commitReasons,
+  failureOfStep,
+  machinesTooOldFor,
+  undoHoldOf,
+} from '@muster/core';
+import type { AttemptFacts, ClusterSnapshot, SyncAttempt, UndoHold } from '@muster/core';
+import { pickDefined } from '@muster/protocol';
+import type { AttemptBody } from '@muster/protocol';
+
+/** Returns the attempt of a project, unless its sync is gone or an older sync may have overtaken it. */
+export function currentAttempt(snapshot: ClusterSnapshot, name: string): SyncAttempt | undefined {
+  const attempt = snapshot.attempts.get(name);
+  if (attempt === undefined || !snapshot.units.has(attempt.unit)) return undefined;
+  return supportsAttempts(snapshot) && !snapshot.restore?.isTrial ? attempt : undefined;
+}
+
+export function supportsAttempts(snapshot: ClusterSnapshot): boolean {
+  return machinesTooOldFor(snapshot, 'attempts').length === 0;
+}
+
+export function attemptFactsOf(
+  snapshot: ClusterSnapshot,
+  { project, unit, run }: SyncAttempt,
+  isStuck: boolean,
+): AttemptFacts {
+  return {
+    project: snapshot.projects.get(project),
+    revisions: revisionsOf(snapshot, project),
+    isStuck,
+    syncState: snapshot.states.get(unit)?.get(run.machine),
+  };
+}
+
+/** Returns what any reader may know of a project's attempt. */
+export function attemptStatusOf(
+  snapshot: ClusterSnapshot,
+  name: string,
+  isStuck: boolean,
+): AttemptBody | undefined {
+  const attempt = currentAttempt(snapshot, name);
+  if (attempt === undefined) return undefined;
+  const { unit, commit, since, retries, run } = attempt;
+  const fate = attemptFate(attempt, attemptFactsOf(snapshot, attempt, isStuck));
+  const lastFailure = failureOfStep(attempt.failedStep)?.reason;
+  return {
+    project: name,
+    unit,
+    commit,
+    ...pickDefined(attempt, ['subject', 'author', 'committedAt']),
+    ...fate,
+    ...(fate.reason && { why: commitReasons[fate.reason] }),
+    ...(lastFailure && { lastFailure }),
+    since,
+    retries,
+    runRevision: run.revision,
+  };
+}
+
+/** Beside an older musterd there is no hold, because nobody could release it. */
+export function holdStatusOf(snapshot: ClusterSnapshot, name: string): UndoHold | null {
+  const project = snapshot.projects.get(name);
+  if (project?.source === undefined || !supportsAttempts(snapshot)) return null;
+  return undoHoldOf(project, revisionsOf(snapshot, name), snapshot.attempts.get(name));
+}
+
+function revisionsOf({ projectRevisions }: ClusterSnapshot, name: string) {
+  return [...(projectRevisions.get(name)?.values() ?? [])].sort((a, b) => a.number - b.number);
+}
