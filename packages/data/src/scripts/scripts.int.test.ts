@@ -186,6 +186,7 @@ describe('restore', () => {
     restore('download', 'db.service', 'abcd', privateDb, db, '0', '1', 'whole');
     expect(restore('set-aside', db)).toBe(`${db}.replaced-r1\n`);
     restore('install', db);
+    restore('sync', db);
     expect(read(`${db}/file`)).toBe('fake:backups/db.service abcd');
     expect(read(`${db}.replaced-r1/file`)).toBe('old');
     expect(list('/var/lib')).toEqual(['db', 'db.replaced-r1', 'private']);
