@@ -25,6 +25,7 @@ export {
   isOwnSnapshot,
   matchSnapshot,
   parseSnapshots,
+  summarizeSnapshots,
 } from './operations/snapshots.ts';
 export type { DataSnapshot } from './operations/snapshots.ts';
 export { dataRestoreScript } from './scripts/restore-script.ts';

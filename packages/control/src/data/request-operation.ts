@@ -4,6 +4,7 @@ import {
   dataOperationCommand,
   effectiveDataOperation,
   InvalidInputError,
+  machineNeededBy,
   machinesTooOldFor,
   messageOf,
   NotFoundError,
@@ -78,10 +79,11 @@ export async function requestDataOperation(
     const { revision } = snapshot;
     const stored = snapshot.dataOperations.get(unit);
     if (stored !== undefined && stored.result === undefined) {
-      if (stored.to === machine && stored.snapshot === request.snapshot && !stored.isUndo)
-        return { revision, operation: stored };
-      const hasLostTarget = stored.kind === 'restore' && !snapshot.machines.has(stored.to);
-      if (!hasLostTarget) throw unfinishedError(snapshot, stored);
+      const isSame =
+        stored.to === machine && stored.snapshot === request.snapshot && !stored.isUndo;
+      const lost = [stored.to, machineNeededBy(stored)].find((id) => !snapshot.machines.has(id));
+      if (isSame && (lost ?? machine) === machine) return { revision, operation: stored };
+      if (stored.kind !== 'restore' || lost === undefined) throw unfinishedError(snapshot, stored);
     }
     const earlier = stored?.phase === 'over' ? undefined : stored;
     if (earlier !== undefined && earlier.kind !== kind) throw unfinishedError(snapshot, earlier);
@@ -112,7 +114,8 @@ export function previousRestore(stored: DataOperation | undefined): PreviousRest
     previous: _previous,
     ...last
   } = effectiveDataOperation(stored);
-  return last.kind === 'restore' ? { ...last, messages: [] } : undefined;
+  const hasMoved = last.result === 'done' || last.hasStartFailed === true;
+  return last.kind === 'restore' || hasMoved ? { ...last, messages: [] } : undefined;
 }
 
 function planMove(
@@ -174,10 +177,16 @@ function planRestore(
     return state;
 
   // A record from a backup does not know what has happened to the data since.
-  const known: DataOperation = writer.units.dataOperations.isFromBackup(stored, snapshot)
-    ? { ...stored, phase: 'stopped', original: undefined }
-    : stored;
-  return { ...state, ...inheritedState(state, known) };
+  if (writer.units.dataOperations.isFromBackup(stored, snapshot))
+    return {
+      ...state,
+      ...inheritedState(state, { ...stored, phase: 'stopped', original: undefined }),
+    };
+
+  // The units may have run on the machine that the earlier operation has lost.
+  const inherited = inheritedState(state, stored);
+  const left = state.original?.machine === to ? undefined : state.original;
+  return { ...state, ...inherited, original: inherited.original ?? left };
 }
 
 /**

@@ -1,5 +1,9 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
-import { canUndoDataRestore, effectiveDataOperation } from '../model/data-operation.ts';
+import {
+  canUndoDataRestore,
+  effectiveDataOperation,
+  machineNeededBy,
+} from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 
 /**
@@ -38,6 +42,8 @@ export const dataStateRules = {
   running: { undo: 'busy', useCopy: 'busy', removeCopy: 'busy' },
   /** The same, but the machine that is to get the data is down. */
   targetLost: { undo: 'busy', useCopy: 'resume', removeCopy: 'unneeded' },
+  /** The same for a restore that knows old data on another machine. */
+  restoreTargetLost: { undo: 'resume', useCopy: 'resume', removeCopy: 'unneeded' },
   /** The leader works on a return to older data. */
   returning: { undo: 'follow', useCopy: 'busy', removeCopy: 'busy' },
   /** The same, but the machine with those data is down. */
@@ -53,12 +59,18 @@ export function dataStateOf(
 ): DataState {
   if (latest === undefined) return 'settled';
   const operation = effectiveDataOperation(latest);
-  const { result, phase, isUndo, to, original, wayBack } = operation;
+  const { kind, result, phase, isUndo, to, original, wayBack } = operation;
   const canUndo = canUndoDataRestore(operation);
 
   if (result === undefined && isUndo)
     return machines.has(original?.machine ?? to) ? 'returning' : 'returnTargetLost';
-  if (result === undefined) return machines.has(to) ? 'running' : 'targetLost';
+  if (result === undefined) {
+    if (machines.has(to))
+      return machines.has(machineNeededBy(operation)) ? 'running' : 'targetLost';
+    return kind === 'restore' && original !== undefined && original.machine !== to
+      ? 'restoreTargetLost'
+      : 'targetLost';
+  }
   if (phase !== 'over') return canUndo ? 'restoreFailed' : 'failed';
   if (result === 'abandoned') return canUndo ? 'restoreEnded' : 'ended';
   // 0.6.0 has replaced the record of a restore even with an undo that a machine has refused.

@@ -3,6 +3,7 @@ import {
   canCancelDataOperation,
   canUndoDataRestore,
   dataOperationCommand,
+  effectiveDataOperation,
   machineNeededBy,
 } from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
@@ -76,7 +77,7 @@ export function wayBackOf(snapshot: ClusterSnapshot, unit: string, now: number):
 
   const isStranded = kind === 'restore' && !snapshot.machines.has(machineNeededBy(operation));
   if (isStranded && phase !== 'copying')
-    return [...stepsToKeepData(snapshot, operation), ...otherData(), force];
+    return [...stepsToKeepData(snapshot, operation), ...advisedSteps(otherData()), force];
 
   if (result !== undefined) {
     const undo = isUndo ? [] : stepsToUndo(snapshot, operation);
@@ -137,7 +138,7 @@ function stepsToKeepData(snapshot: ClusterSnapshot, operation: DataOperation): W
   const { unit, to, units, launched, loaded, isUndo } = operation;
   const home = snapshot.machines.get(to);
   const hasLeft = units.some((name) => (snapshot.pins.get(name)?.machine ?? to) !== to);
-  if (!isUndo || home === undefined || hasLeft) return [];
+  if (!isUndo || home === undefined || hasLeft || !hasIntactData(snapshot, to, units)) return [];
 
   const commands = [
     `musterctl data cancel --force ${unit}`,
@@ -148,6 +149,21 @@ function stepsToKeepData(snapshot: ClusterSnapshot, operation: DataOperation): W
   return [{ code: 'keep-data', command: commands.join(' && '), price: noLoss, text }];
 }
 
+/** Whether a machine has reported complete data under their usual names. Null if it has no report. */
+function hasIntactData(
+  { machineData }: ClusterSnapshot,
+  machine: string,
+  units: readonly string[],
+): boolean | null {
+  const found = machineData.get(machine)?.directories;
+  const live = found?.filter(
+    ({ unit, path, directory }) => units.includes(unit) && path === directory,
+  );
+  return live === undefined
+    ? null
+    : live.length > 0 && !live.some(({ isIncomplete }) => isIncomplete);
+}
+
 function stepsToUndo(snapshot: ClusterSnapshot, operation: DataOperation): WayBackStep[] {
   const { unit, to, phase, original, origin, wayBack } = operation;
   const home = snapshot.machines.get(original?.machine ?? '');
@@ -155,6 +171,9 @@ function stepsToUndo(snapshot: ClusterSnapshot, operation: DataOperation): WayBa
   const hasEnded = operation.result !== undefined || !snapshot.machines.has(to);
   if (home === undefined || !hasEnded || (phase === 'over' && pinned !== to)) return [];
   if (!canUndoDataRestore({ ...operation, result: 'failed' })) return [];
+
+  const isUntouched = home.id !== to && wayBack === undefined && original?.identities === undefined;
+  if (isUntouched && hasIntactData(snapshot, home.id, operation.units) === false) return [];
 
   const hasRun = wayBack === undefined && (phase === 'starting' || phase === 'over');
   const since = origin.at ?? null;
@@ -174,26 +193,27 @@ function stepsToUndo(snapshot: ClusterSnapshot, operation: DataOperation): WayBa
 function stepsToCopies(
   snapshot: ClusterSnapshot,
   unit: string,
-  latest: DataOperation | undefined,
+  stored: DataOperation | undefined,
 ): WayBackStep[] {
   const copies = dataCopiesOf(snapshot, unit).filter((copy) => copy.isReachable && copy.isComplete);
-  if (latest === undefined) return copies.map((copy) => copyStep(copy, null));
+  if (stored === undefined) return copies.map((copy) => copyStep(copy, null));
 
-  const previous = copies.find((copy) => isLeftBy(latest, copy));
-  if (latest.kind === 'move') {
-    const leftAt = previous?.writtenAt ?? latest.origin.at ?? null;
-    return copies.map((copy) => copyStep(copy, copy === previous ? leftAt : null));
-  }
+  const latest = effectiveDataOperation(stored);
+  const moves = [stored, latest].filter(({ kind }) => kind === 'move');
+  const steps = copies.map((copy) => {
+    const move = moves.find((each) => isLeftBy(each, copy));
+    return copyStep(copy, move === undefined ? null : (copy.writtenAt ?? move.origin.at ?? null));
+  });
+  if (latest.kind === 'move' || latest.isUndo) return steps;
 
   // A machine reports a copy only after the restore has left it, and an older musterd never does.
-  const isRemoved =
-    latest.phase === 'over' &&
-    previous === undefined &&
-    snapshot.machineData.has(latest.original?.machine ?? '');
-  const [undo] = latest.isUndo || isRemoved ? [] : stepsToUndo(snapshot, latest);
-  const others = copies.filter((copy) => undo === undefined || copy !== previous);
-  const steps = others.map((copy) => copyStep(copy, null));
-  return undo === undefined ? steps : [{ ...undo, copy: previous?.id }, ...steps];
+  const copy = copies.find((each) => isLeftBy(latest, each))?.id;
+  const isReported = snapshot.machineData.has(latest.original?.machine ?? '');
+  const isRemoved = latest.phase === 'over' && isReported && copy === undefined;
+  const [undo] = isRemoved ? [] : stepsToUndo(snapshot, latest);
+  return undo === undefined
+    ? steps
+    : [{ ...undo, copy }, ...steps.filter((step) => step.copy !== copy)];
 }
 
 /**
@@ -253,12 +273,20 @@ function stepsToBackup(snapshot: ClusterSnapshot, unit: string, now: number): Wa
       `The ${newer === chosen ? '' : 'newer '}snapshot ${newer.id} of ${timeText(newer.at)} ${flawText(newer.reason)}`,
     found.kind === 'known' && found.mayHaveNewer && 'A later backup may have left a newer snapshot',
   ];
+  // After a return to older data, the snapshot may be of the data that the unit has left.
+  const stored = snapshot.dataOperations.get(unit);
+  const { isUndo, wayBack, endedAt = now } = stored ? effectiveDataOperation(stored) : {};
+  const isOfOtherData = isUndo === true && wayBack === 'done' && chosen.at < endedAt;
+  if (isOfOtherData)
+    notes.push('It is from before the unit went back to other data, and may lack more');
+
+  const isBounded = found.kind === 'known' && !isOfOtherData;
   const partial = newer === chosen && newer.reason === 'partial' ? ' --partial' : '';
   return [
     {
       code: 'restore',
       command: `${command} --snapshot ${chosen.id}${partial}`,
-      price: { loses: found.kind === 'known' ? 'newer-writes' : 'unknown', since: chosen.at },
+      price: { loses: isBounded ? 'newer-writes' : 'unknown', since: chosen.at },
       text: notes.filter(Boolean).join('. '),
     },
   ];

@@ -92,7 +92,7 @@ export interface DataOperationState {
   /** The operation ends as soon as the units are launched. */
   readonly skipsStartCheck?: true | undefined;
   /**
-   * The restore whose record this one has replaced. It counts again if this operation is refused or
+   * The restore or move whose record this one has replaced. It counts again if this operation is refused or
    * undone. A restore drops it when it begins to replace the data.
    */
   readonly previous?: PreviousRestore | undefined;
@@ -130,7 +130,7 @@ export function canCancelDataOperation({ kind, phase }: DataOperationState): boo
 
 export type PreviousRestore = Omit<DataOperation, 'unit' | 'modRevision' | 'previous'>;
 
-/** Returns the restore before an operation that has come to nothing, and otherwise the operation. */
+/** Returns the one before an operation that has come to nothing, and otherwise the operation. */
 export function effectiveDataOperation(latest: DataOperation): DataOperation {
   const { unit, modRevision, previous, phase, result, hasStartFailed } = latest;
   const isVoid =

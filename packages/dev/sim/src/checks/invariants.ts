@@ -84,6 +84,9 @@ export const invariants = {
   N3: 'a move or restore has deleted data',
   N4: 'a move or restore neither ends with a running unit, nor is listed as a problem',
   N5: 'a failed move or restore is reported as done, or does not return to the old data',
+  N6: 'status does not say that a unit with data is down, or its advice does not bring it back',
+  N7: 'the advice of status has lost more than its price, or more than was needed',
+  N8: 'a refused move has changed the way back',
   /** A job with `Once=yes` runs once for each content, and once more for each requested restart. */
   O1: 'a job with Once=yes has run again without a restart',
   /** The leader's incremental plan equals a plan that is computed from scratch. */

@@ -1,10 +1,10 @@
 import { DataSimulation } from './simulation.ts';
-import type { DataDefect } from './simulation.ts';
+import type { DataDefect, DataDefects } from './simulation.ts';
 
 jest.setTimeout(900_000);
 
-const run = (seed: number, defect?: DataDefect) =>
-  new DataSimulation({ seed, minutes: 1, without: new Set(), print: null }, defect).run();
+const run = (seed: number, defects?: DataDefects) =>
+  new DataSimulation({ seed, minutes: 1, without: new Set(), print: null }, defects).run();
 
 /** Returns what has happened in the seeds. */
 async function expectNoViolation(seeds: number): Promise<string[]> {
@@ -75,6 +75,6 @@ test.each([
 ])('[nightly] a leader that %s is found', async (_, defect) => {
   let violation = null;
   for (let seed = 1; seed <= 30 && violation === null; seed += 1)
-    ({ violation } = await run(seed, defect));
+    ({ violation } = await run(seed, { leader: defect }));
   expect(violation).toMatchObject({ invariant: 'N1' });
 });

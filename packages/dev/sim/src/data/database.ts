@@ -1,9 +1,17 @@
+import type { DataPrice } from '@muster/core';
 import type { Invariant } from '../checks/invariants.ts';
 import { dataUnit } from './disk.ts';
-import { snapshotRows } from './machines.ts';
 import type { DataMachine, DataWorld } from './machines.ts';
+import { firstRows } from './repository.ts';
 
 type Report = (invariant: Invariant, seen: string) => void;
+
+/** What a command of `status` may cost. */
+interface AcceptedLoss {
+  readonly price: DataPrice;
+  /** The rows that were confirmed before the command, if a machine that ran had them all. */
+  readonly safe: ReadonlySet<number>;
+}
 
 /** The program of the sticky unit. It writes rows, and checks the data that it finds. */
 export class Database {
@@ -20,6 +28,11 @@ export class Database {
     row: number;
   } | null = null;
   #mayFindOriginal = false;
+  /** When each row was written, in ms since the epoch. */
+  readonly #writtenAt = new Map<number, number>();
+  /** The rows of the directory that was written last. */
+  #confirmed: readonly number[] = [];
+  #accepted: AcceptedLoss | null = null;
 
   constructor(world: DataWorld, report: Report) {
     this.#world = world;
@@ -43,6 +56,21 @@ export class Database {
     this.#mayFindOriginal = true;
   }
 
+  /** Allows a start on any complete data, if it loses no more than the advice has said. */
+  expectLoss(price: DataPrice): void {
+    const reachable = this.#world.machines.filter(({ process }) => process !== null);
+    const hasCompleteCopy = reachable
+      .flatMap(({ disk }) => [disk.live, ...disk.listedCopies().map(([, data]) => data)])
+      .some((data) => data?.isComplete && this.#rowsMissingIn(data.rows).length === 0);
+    this.#accepted = { price, safe: new Set(hasCompleteCopy ? this.#confirmed : []) };
+  }
+
+  expectNoLoss(): void {
+    this.#accepted = null;
+    this.#mayFindSnapshot = false;
+    this.#mayFindOriginal = false;
+  }
+
   /** Whether the unit runs with the directory that it had before the current operation. */
   get runsOnOriginal(): boolean {
     return this.#world.machines.some((each) => each.isUnitRunning && this.#hasOriginal(each));
@@ -56,13 +84,15 @@ export class Database {
 
     const lastRow = disk.live?.rows.at(-1);
     const isAllowed =
-      (disk.live?.rows === snapshotRows && this.#mayFindSnapshot) ||
+      (disk.live?.rows === firstRows && this.#mayFindSnapshot) ||
       (this.#hasOriginal(on) && this.#mayFindOriginal && lastRow === this.#original?.row);
     if (this.#rowCount === 0) {
-      disk.create(snapshotRows);
-      this.#rowCount = snapshotRows.length;
+      disk.create(firstRows);
+      this.#rowCount = firstRows.length;
     } else if (!disk.live?.isComplete) {
       this.#report('N1', `the data on ${machine.id} are ${disk.live ? 'partial' : 'missing'}`);
+    } else if (this.#accepted !== null) {
+      this.#checkPrice(disk.live.rows, this.#accepted);
     } else if (lastRow !== this.#newestRow && !isAllowed) {
       this.#report('N1', `the data on ${machine.id} lack the newest row`);
     }
@@ -80,10 +110,28 @@ export class Database {
 
   /** Checks that each row is still in a directory that no later step may delete. */
   checkRows(): void {
-    const directories = this.#world.machines.flatMap(({ disk }) => [disk.live, ...disk.setAside]);
+    const directories = this.#world.machines.flatMap(({ disk }) => [
+      disk.live,
+      ...disk.setAside.values(),
+    ]);
     const kept = new Set(directories.flatMap((data) => (data?.isComplete ? data.rows : [])));
     if (kept.size < this.#rowCount)
       this.#report('N3', `${this.#rowCount - kept.size} rows are gone`);
+  }
+
+  #checkPrice(rows: readonly number[], { price, safe }: AcceptedLoss): void {
+    const lost = this.#rowsMissingIn(rows);
+    const since = price.loses === 'nothing' ? Infinity : (price.since ?? Infinity);
+    const unpriced = lost.filter((row) => (this.#writtenAt.get(row) ?? 0) < since);
+    if (price.loses !== 'unknown' && unpriced.length > 0)
+      this.#report('N7', `${unpriced.length} rows are lost beyond the price`);
+    if (lost.some((row) => safe.has(row)))
+      this.#report('N7', `${lost.length} rows are lost, although a complete copy was reachable`);
+  }
+
+  #rowsMissingIn(rows: readonly number[]): number[] {
+    const present = new Set(rows);
+    return this.#confirmed.filter((row) => !present.has(row));
   }
 
   async #crashSoon(on: DataMachine): Promise<void> {
@@ -99,7 +147,10 @@ export class Database {
   #append(on: DataMachine): void {
     const { disk } = on;
     if (disk.live === null) return;
-    disk.live = { ...disk.live, rows: [...disk.live.rows, this.#rowCount] };
+    const writtenAt = Math.floor(this.#world.clock.now());
+    disk.live = { ...disk.live, rows: [...disk.live.rows, this.#rowCount], writtenAt };
+    this.#confirmed = disk.live.rows;
+    this.#writtenAt.set(this.#rowCount, writtenAt);
     this.#newestRow = this.#rowCount;
     this.#rowCount += 1;
 

@@ -1,4 +1,5 @@
 import { CommandFailedError } from '@muster/core';
+import type { FoundDirectory } from '@muster/core';
 
 export const dataUnit = 'db.service';
 export const dataPath = '/var/lib/db';
@@ -8,11 +9,13 @@ export interface Data {
   readonly rows: readonly number[];
   /** False while it is being copied, or has a dump that is not loaded yet. */
   readonly isComplete: boolean;
+  /** When it was last written or downloaded, in ms since the epoch. */
+  readonly writtenAt: number;
   /** Stands for the directory's inode, which a rename keeps. Absent until it is installed. */
   readonly identity?: number;
 }
 
-const partial: Data = { rows: [], isComplete: false };
+const partial: Data = { rows: [], isComplete: false, writtenAt: 0 };
 const digestOf = (data: Data | null): string =>
   JSON.stringify(data && [data.rows, data.isComplete]);
 type Steps = Record<string, (args: readonly string[]) => unknown>;
@@ -24,17 +27,17 @@ function failUnless(condition: boolean, message: string): void {
 /** One machine's directories, on which the steps act as those of move.sh and restore.sh do. */
 export class Disk {
   live: Data | null = null;
-  /** The directories that were renamed to `.moved-` or `.replaced-`. */
-  readonly setAside: Data[] = [];
+  /** The directories that were renamed, by their ending, such as `moved-ID`. */
+  readonly setAside = new Map<string, Data>();
   /** The copy in the work directory of a move. */
   staged: Data | null = null;
+  /** A restore keeps the unit from starting. */
+  isGuarded = false;
   #downloaded: Data | null = null;
   #stagedDigest: string | null = null;
   #rememberedDigest: string | null = null;
   #isDumpUnsynced = false;
   #lastIdentity = 0;
-  /** The data that each move has renamed to `.moved-ID`. */
-  readonly #retired = new Map<string, Data>();
 
   losePower(): void {
     this.#rememberedDigest = null;
@@ -48,6 +51,7 @@ export class Disk {
 
   /** @param moveId - a move takes back only the copy that it has installed itself */
   moveSteps(moveId: string): Steps {
+    const retiredName = `moved-${moveId}`;
     const discard = (): void => {
       this.staged = null;
       this.#stagedDigest = null;
@@ -82,16 +86,13 @@ export class Disk {
       retire: () => {
         this.#assertUnchanged();
         this.#rememberedDigest = null;
-        if (this.#retired.has(moveId) || this.live === null) return;
-        this.#retired.set(moveId, this.live);
-        this.putAside();
+        if (!this.setAside.has(retiredName)) this.putAside(retiredName);
       },
       'assert-kept': () =>
-        failUnless(this.#retired.has(moveId) || this.live !== null, 'the old data are gone'),
+        failUnless(this.setAside.has(retiredName) || this.live !== null, 'the old data are gone'),
       'put-back': () => {
-        const retired = this.#retired.get(moveId);
+        const retired = this.setAside.get(retiredName);
         if (retired !== undefined) this.#putBack(retired);
-        this.#retired.delete(moveId);
         this.#rememberedDigest = null;
       },
       discard: () => {
@@ -103,11 +104,11 @@ export class Disk {
     };
   }
 
-  restoreSteps(snapshot: Data): Steps {
+  restoreSteps(stamp: string, dataOf: (snapshot: string) => Data): Steps {
     return {
       prepare: () => (this.#downloaded = partial),
-      download: () => (this.#downloaded = snapshot),
-      'set-aside': () => this.putAside(),
+      download: ([, snapshot = '']) => (this.#downloaded = dataOf(snapshot)),
+      'set-aside': () => this.putAside(`replaced-${stamp}`),
       install: () => {
         this.#install(this.#downloaded);
         this.#downloaded = null;
@@ -115,13 +116,15 @@ export class Disk {
       'mark-started': () => '',
       sync: () => (this.#isDumpUnsynced = false),
       discard: () => (this.#downloaded = null),
-      'is-guarded': () => '',
+      'is-guarded': () => (this.isGuarded ? 'yes' : ''),
       identify: () => `${this.live?.identity ?? 'none'} ${dataPath}`,
+      'identify-copy': ([name = '']) =>
+        `${this.setAside.get(name)?.identity ?? 'none'} ${dataPath}`,
       'assert-kept': (lines) => this.#findOriginal(lines),
       'put-back': (lines) => {
         const original = this.#findOriginal(lines);
         if (original === this.live) return;
-        this.putAside();
+        this.putAside(`replaced-${stamp}`);
         this.#putBack(original);
       },
       'list-markers': () => '',
@@ -132,7 +135,31 @@ export class Disk {
 
   /** Gives the database its first directory. */
   create(rows: readonly number[]): void {
-    this.#install({ rows, isComplete: true });
+    this.#install({ rows, isComplete: true, writtenAt: 0 });
+  }
+
+  /** muster does not find the directories that a user has renamed. */
+  listedCopies(): [name: string, data: Data][] {
+    return [...this.setAside].filter(([name]) => !name.startsWith('by-hand'));
+  }
+
+  /** Returns what the machine reports. */
+  describe(isPinnedHere: boolean): FoundDirectory[] {
+    const found = this.listedCopies().map(([name, data]) => ({
+      path: `${dataPath}.${name}`,
+      data,
+    }));
+    if (this.live !== null) found.push({ path: dataPath, data: this.live });
+    return found.map(({ path, data: { isComplete, writtenAt, rows } }) => ({
+      unit: dataUnit,
+      directory: dataPath,
+      path,
+      isIncomplete: !isComplete || (path === dataPath && this.isGuarded) || undefined,
+      measured:
+        isPinnedHere && path === dataPath
+          ? undefined
+          : { at: writtenAt, bytes: rows.length, writtenAt },
+    }));
   }
 
   /** Does what `RestoreCommand=` does. */
@@ -142,8 +169,9 @@ export class Disk {
     return 'restore-done';
   }
 
-  putAside(): void {
-    if (this.live !== null) this.setAside.push(this.live);
+  putAside(name = 'by-hand'): void {
+    while (this.setAside.has(name)) name += '-2';
+    if (this.live !== null) this.setAside.set(name, this.live);
     this.live = null;
     this.#isDumpUnsynced = false;
   }
@@ -161,14 +189,16 @@ export class Disk {
   }
 
   #findOriginal([line = '']: readonly string[]): Data {
-    const found = [this.live, ...this.setAside].find((data) => data?.identity === parseInt(line));
+    const found = [this.live, ...this.setAside.values()].find(
+      (data) => data?.identity === parseInt(line),
+    );
     if (found == null) throw new CommandFailedError('the old data are gone');
     return found;
   }
 
   #putBack(data: Data): void {
     failUnless(this.live === null, 'the directory cannot be renamed');
-    this.setAside.splice(this.setAside.indexOf(data), 1);
+    for (const [name, each] of this.setAside) if (each === data) this.setAside.delete(name);
     this.live = data;
   }
 

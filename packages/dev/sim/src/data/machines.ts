@@ -6,11 +6,8 @@ import type { DataScript, DataSteps } from '@muster/data';
 import type { MemoryMachine } from '../in-memory/cluster.ts';
 import type { Random } from '../random.ts';
 import type { Say } from '../trace.ts';
-import { dataPath, dataUnit, Disk } from './disk.ts';
-
-export const snapshotId = 'a'.repeat(64);
-/** The only snapshot has the database's first row. */
-export const snapshotRows = [0];
+import { dataUnit, Disk } from './disk.ts';
+import type { Repository } from './repository.ts';
 
 /** A machine with its disk, and with the lock that moves and restores take. */
 export class DataMachine {
@@ -35,6 +32,7 @@ export interface DataWorld {
   readonly say: Say;
   readonly method: 'dump' | 'stopped';
   readonly machines: readonly DataMachine[];
+  readonly repository: Repository;
   flaw: Flaw | null;
 }
 
@@ -96,24 +94,25 @@ class SimulatedSteps implements DataSteps {
 
   #actions(): Record<string, (args: readonly string[]) => unknown> {
     const { to, script, id } = this.#connection;
-    const { method } = this.#world;
+    const { method, repository, clock } = this.#world;
     const { systemd } = to.machine;
-    const release = () => systemd.script(dataUnit, { isConditionMet: true });
+    const release = (): void => {
+      to.disk.isGuarded = false;
+      systemd.script(dataUnit, { isConditionMet: true });
+    };
     const shared = { release, 'list-crashed': () => (to.isUnitRunning ? '' : dataUnit) };
     if (script === 'command') return { '/bin/load': () => this.#loadDump() };
     if (script === 'move') return { ...to.disk.moveSteps(id), ...shared };
-    const tags = ['series=1', `method=${method}`, 'kib=1'];
-    const snapshot = {
-      id: snapshotId,
-      time: '2027-01-01',
-      hostname: 'sim',
-      paths: [dataPath],
-      tags,
-    };
+    const dataOf = (snapshot: string) => ({
+      rows: repository.rowsOf(snapshot),
+      isComplete: method !== 'dump',
+      writtenAt: Math.floor(clock.now()),
+    });
     return {
-      ...to.disk.restoreSteps({ rows: snapshotRows, isComplete: method !== 'dump' }),
-      snapshots: () => JSON.stringify([snapshot]),
+      ...to.disk.restoreSteps(id, dataOf),
+      snapshots: () => repository.listing(),
       guard: async () => {
+        to.disk.isGuarded = true;
         systemd.script(dataUnit, { isConditionMet: false });
         if (to.isUnitRunning) systemd.stopByHost(dataUnit);
         while (to.isUnitRunning) await this.#takeTime();

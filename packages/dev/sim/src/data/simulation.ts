@@ -4,24 +4,29 @@ import { runDataOperations } from '@muster/control/data/run-operations';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { applyProject } from '@muster/control/projects/apply-project';
 import { writeUnits } from '@muster/control/units/write-units';
-import { canUndoDataRestore, MusterError } from '@muster/core';
+import { canUndoDataRestore } from '@muster/core';
 import type { DataOperation } from '@muster/core';
-import { createExplainer } from '@muster/scheduler';
 import { FakeSystemd } from '@muster/systemd';
-import type { Invariant, Violation } from '../checks/invariants.ts';
-import { Random } from '../random.ts';
-import { RestoredCluster } from '../restores/restored-cluster.ts';
 import type { Backup } from '../restores/restored-cluster.ts';
 import type { Outcome, SimulationOptions } from '../run.ts';
-import { Trace } from '../trace.ts';
-import { Database } from './database.ts';
+import type { Database } from './database.ts';
 import { dataUnit } from './disk.ts';
-import { DataMachine, simulatedDataMachines, snapshotId } from './machines.ts';
-import type { DataWorld, Flaw } from './machines.ts';
+import { simulatedDataMachines } from './machines.ts';
+import type { DataMachine, DataWorld, Flaw } from './machines.ts';
+import { Operator } from './operator.ts';
+import type { StatusDefect } from './operator.ts';
+import { Outage } from './outage.ts';
+import { firstSnapshotId } from './repository.ts';
+import { DataRig, explainer, finishMs, longOutageMs, stepMs } from './rig.ts';
 
 type LeaderContext = Parameters<typeof runDataOperations>[0];
 /** Changes what the leader works with, to show that an invariant notices a defect. */
 export type DataDefect = (context: LeaderContext) => LeaderContext;
+
+export interface DataDefects {
+  readonly leader?: DataDefect;
+  readonly status?: StatusDefect;
+}
 
 interface Request {
   readonly kind: DataOperation['kind'];
@@ -29,12 +34,7 @@ interface Request {
   readonly target: DataMachine;
 }
 
-const stepMs = 250;
-/** After this time, a machine has lost its lease, and the leader has said what it waits for. */
-const longOutageMs = 40_000;
-const finishMs = 180_000;
 const operationsPerMinute = 3;
-const explainer = createExplainer();
 const ignore = (): void => undefined;
 const log = { debug: ignore, info: ignore, warn: ignore, error: ignore };
 
@@ -46,47 +46,44 @@ function unitFile(method: DataWorld['method']): string {
 }
 
 /**
- * One seed of the scenario `data`. A database is moved and restored while machines fail. In the end,
- * the cluster is restored from a backup that was made during the last operation.
+ * One seed of the scenario `data`. A database is moved and restored while machines fail, and
+ * brought back after outages. In the end, the cluster is restored from a backup that was made during the last operation.
  */
 export class DataSimulation {
   readonly #options: SimulationOptions;
-  readonly #cluster = new RestoredCluster(3);
+  readonly #rig: DataRig;
   readonly #world: DataWorld;
   readonly #database: Database;
-  readonly #trace: Trace;
-  readonly #counts: Record<string, number> = {};
-  #violation: Violation | null = null;
+  readonly #operator: Operator;
 
-  constructor(options: SimulationOptions, defect: DataDefect = (same) => same) {
-    const { clock } = this.#cluster;
-    const random = new Random(options.seed);
-    const machines = this.#cluster.machines.map((machine) => new DataMachine(machine));
-    const method = random.chance(0.5) ? 'dump' : 'stopped';
+  constructor(options: SimulationOptions, defects: DataDefects = {}) {
     this.#options = options;
-    this.#trace = new Trace(() => clock.monotonic(), options.print);
-    this.#world = { clock, random, machines, method, say: this.#trace.say, flaw: null };
-    this.#database = new Database(this.#world, (invariant, seen) => this.#report(invariant, seen));
-    for (const each of machines) this.#equip(each, defect);
+    this.#rig = new DataRig(options);
+    this.#world = this.#rig.world;
+    this.#database = this.#rig.database;
+    this.#operator = new Operator(this.#rig, defects.status ?? ((same) => same));
+    for (const each of this.#world.machines) this.#equip(each, defects.leader ?? ((same) => same));
   }
 
   async run(): Promise<Outcome> {
-    const cluster = this.#cluster;
+    const cluster = this.#rig.cluster;
     await cluster.start();
     await cluster.setCredential('shop-backup.env', 'RESTIC_PASSWORD=a');
     const units = [
       { name: dataUnit, file: unitFile(this.#world.method), desiredState: 'launched' as const },
     ];
-    await applyProject(this.#writer(), 'shop', { units });
-    await this.#pass(15_000);
+    await applyProject(this.#rig.writer(), 'shop', { units });
+    await this.#rig.pass(15_000);
     let backups: Backup[] = [];
     const operations = this.#options.minutes * operationsPerMinute;
-    for (let i = 0; i < operations && this.#violation === null; i += 1)
-      backups = await this.#operate();
-    if (this.#violation === null && backups.length > 0)
+    for (let i = 0; i < operations && this.#rig.violation === null; i += 1) {
+      if (i > 0) await new Outage(this.#rig, this.#operator).run();
+      if (this.#rig.violation === null) backups = await this.#operate();
+    }
+    if (this.#rig.violation === null && backups.length > 0)
       await this.#restoreCluster(this.#world.random.pick(backups));
-    const violation = this.#violation;
-    const trace = violation === null ? [] : this.#trace.last(60);
+    const violation = this.#rig.violation;
+    const trace = violation === null ? [] : this.#rig.trace.last(60);
     await cluster.stop();
     return {
       seed: this.#options.seed,
@@ -94,20 +91,20 @@ export class DataSimulation {
       trace,
       // --shrink cannot leave out the faults of this scenario.
       faults: 0,
-      digest: this.#trace.digest(),
+      digest: this.#rig.trace.digest(),
       virtualMs: cluster.clock.monotonic(),
-      counts: this.#counts,
+      counts: this.#rig.counts,
     };
   }
 
   #equip(own: DataMachine, defect: DataDefect): void {
     const { machine } = own;
-    machine.systemd = new FakeSystemd(this.#cluster.clock, {
+    machine.systemd = new FakeSystemd(this.#rig.cluster.clock, {
       asked: ignore,
       ran: (unit) => unit === dataUnit && this.#database.start(own),
       state: (unit, state) => {
         if (unit !== dataUnit) return;
-        this.#trace.say(machine.id, `${unit} is ${state}`);
+        this.#rig.trace.say(machine.id, `${unit} is ${state}`);
         own.isUnitRunning = state !== 'inactive' && state !== 'failed';
       },
     });
@@ -116,7 +113,7 @@ export class DataSimulation {
       facts: { apiUrl: `https://${machine.address}` },
       scheduler: {
         whileLeading: ({ view }, signal) =>
-          runDataOperations(defect({ ...this.#writer(own), log, machines }), view, signal),
+          runDataOperations(defect({ ...this.#rig.writer(own), log, machines }), view, signal),
       },
     };
   }
@@ -133,12 +130,12 @@ export class DataSimulation {
     if (kind === 'move') target.disk.putAside();
     this.#database.beginOperation(source, kind === 'restore');
     this.#world.flaw = this.#chooseFlaw(kind);
-    this.#trace.say('flaw', this.#world.flaw ?? 'none');
+    this.#rig.trace.say('flaw', this.#world.flaw ?? 'none');
 
     const backups: Backup[] = [];
-    this.#cluster.onCommit = (keys) => {
+    this.#rig.cluster.onCommit = (keys) => {
       if (keys.some((key) => key.includes('/data-operation/')))
-        backups.push(this.#cluster.store.backup());
+        backups.push(this.#rig.cluster.store.backup());
     };
     await this.#request(request);
     const operation = await this.#finish(request, await this.#injectFaults(request));
@@ -146,7 +143,7 @@ export class DataSimulation {
       await this.#requestUndo();
       await this.#finish(request, await this.#injectFaults(request));
     }
-    this.#cluster.onCommit = ignore;
+    this.#rig.cluster.onCommit = ignore;
     return backups;
   }
 
@@ -164,13 +161,13 @@ export class DataSimulation {
     for (let faults = random.below(4); faults > 0; faults -= 1) {
       // The way back is short and comes late, so random times would rarely hit it.
       const aimsAtWayBack = flaw !== null && random.chance(0.5);
-      while (aimsAtWayBack && (await this.#isBeforeWayBack())) await this.#pass(stepMs);
+      while (aimsAtWayBack && (await this.#isBeforeWayBack())) await this.#rig.pass(stepMs);
       if (aimsAtWayBack && flaw === 'start fails' && random.chance(0.5)) await this.#awaitPutBack();
-      else await this.#pass(random.between(0, aimsAtWayBack ? 2_000 : 7_000));
+      else await this.#rig.pass(random.between(0, aimsAtWayBack ? 2_000 : 7_000));
 
-      const operation = await this.#operation();
+      const operation = await this.#rig.operation();
       if (operation === undefined || operation.result !== undefined) break;
-      this.#count(`faults in a ${request.kind}: ${operation.phase}`);
+      this.#rig.count(`faults in a ${request.kind}: ${operation.phase}`);
       isDisturbed = true;
       await this.#disturb(request, operation);
     }
@@ -178,7 +175,7 @@ export class DataSimulation {
   }
 
   async #isBeforeWayBack(): Promise<boolean> {
-    const operation = await this.#operation();
+    const operation = await this.#rig.operation();
     return (
       operation !== undefined &&
       operation.result === undefined &&
@@ -190,62 +187,50 @@ export class DataSimulation {
   /** A move puts the old data back within a fraction of a second. */
   async #awaitPutBack(): Promise<void> {
     for (let ms = 0; ms < 5_000; ms += stepMs) {
-      if ((await this.#operation())?.wayBack !== undefined) return;
-      await this.#pass(stepMs);
+      if ((await this.#rig.operation())?.wayBack !== undefined) return;
+      await this.#rig.pass(stepMs);
     }
   }
 
   async #requestUndo(): Promise<void> {
     this.#database.expectUndo();
-    await this.#ask('undo', requestDataUndo(this.#writer(), dataUnit));
+    await this.#rig.ask('undo', requestDataUndo(this.#rig.writer(), dataUnit));
   }
 
   async #request({ kind, target }: Request): Promise<void> {
     const { id: machine } = target.machine;
     if (kind === 'restore') this.#database.expectRestore();
-    const request = { kind, machine, ...(kind === 'restore' && { snapshot: snapshotId }) };
-    await this.#ask(
+    const request = { kind, machine, ...(kind === 'restore' && { snapshot: firstSnapshotId }) };
+    await this.#rig.ask(
       `${kind} to ${machine}`,
-      requestDataOperation(this.#writer(), dataUnit, request),
+      requestDataOperation(this.#rig.writer(), dataUnit, request),
     );
-  }
-
-  /** Lets time pass until the API has accepted or refused a request. */
-  async #ask(what: string, call: Promise<unknown>): Promise<void> {
-    const answer = call.then(
-      () => this.#trace.say('user', what),
-      (error: unknown) => {
-        if (!(error instanceof MusterError)) throw error;
-        this.#trace.say('user', `${what} is refused: ${error.message}`);
-      },
-    );
-    const isAnswered = answer.then(() => true);
-    do await this.#pass(stepMs);
-    while (!(await Promise.race([isAnswered, Promise.resolve(false)])));
   }
 
   async #disturb({ kind, source, target }: Request, operation: DataOperation): Promise<void> {
     const { random, machines } = this.#world;
     const fault = random.weighted({ power: 4, crash: 3, cut: 2, etcd: 1, cancel: 1 });
-    if (fault === 'cancel')
-      return this.#ask('cancel', cancelDataOperation(this.#writer(), dataUnit));
-    if (fault === 'etcd') {
-      this.#trace.say('etcd', 'is down');
-      this.#cluster.takeStoreAway(true);
-      await this.#pass(random.spread(500, 20_000));
-      this.#cluster.takeStoreAway(false);
-      return this.#pass(5_000);
+    if (fault === 'cancel') {
+      await this.#rig.ask('cancel', cancelDataOperation(this.#rig.writer(), dataUnit));
+      return;
     }
-    const leaderId = (await this.#snapshot()).leader?.machine;
+    if (fault === 'etcd') {
+      this.#rig.trace.say('etcd', 'is down');
+      this.#rig.cluster.takeStoreAway(true);
+      await this.#rig.pass(random.spread(500, 20_000));
+      this.#rig.cluster.takeStoreAway(false);
+      return this.#rig.pass(5_000);
+    }
+    const leaderId = (await this.#rig.snapshot()).leader?.machine;
     const leader = machines.find(({ machine }) => machine.id === leaderId) ?? target;
     const role = random.pick(['leader', 'source', 'target'] as const);
     const victim = { leader, source, target }[role];
-    this.#count(`lost: ${role}`);
+    this.#rig.count(`lost: ${role}`);
     // A restore on another machine takes an absent source for dead, as a failover does.
     const left = operation.isUndo ? target : source;
     const isPresumedDead = kind === 'restore' && victim === left && source !== target;
     if (victim === leader && operation.wayBack === 'begun')
-      this.#count(`lost leaders while a ${kind} goes back`);
+      this.#rig.count(`lost leaders while a ${kind} goes back`);
     await this.#lose(victim, isPresumedDead ? 'power' : fault);
   }
 
@@ -253,56 +238,55 @@ export class DataSimulation {
   async #lose(victim: DataMachine, fault: 'power' | 'crash' | 'cut'): Promise<void> {
     const { random, machines } = this.#world;
     const { machine } = victim;
-    this.#trace.say(machine.id, `fault: ${fault}`);
-    if (fault === 'power') {
-      victim.disk.losePower();
-      machine.reboot();
-    }
-    if (fault === 'cut') this.#cluster.store.outage(true, machine.id);
-    else {
-      victim.process = null;
-      await machine.kill(4_000);
-    }
+    this.#rig.trace.say(machine.id, `fault: ${fault}`);
+    if (fault === 'cut') this.#rig.cluster.store.outage(true, machine.id);
+    else await this.#rig.stop(victim, fault);
     const isLong = random.chance(0.4);
-    await this.#pass(isLong ? longOutageMs : random.spread(100, 12_000));
+    await this.#rig.pass(isLong ? longOutageMs : random.spread(100, 12_000));
     if (isLong) await this.#checkExplained(machines.find((each) => each !== victim));
-    this.#trace.say(machine.id, 'is back');
-    if (fault === 'cut') this.#cluster.store.outage(false, machine.id);
-    else {
-      victim.process = {};
-      machine.start();
-    }
-    await this.#pass(2_000);
+    this.#rig.trace.say(machine.id, 'is back');
+    if (fault === 'cut') this.#rig.cluster.store.outage(false, machine.id);
+    else this.#rig.start(victim);
+    await this.#rig.pass(2_000);
   }
 
   /** Waits for the end, and runs one more command if `status` asks for that. */
   async #finish(request: Request, isDisturbed: boolean): Promise<DataOperation | undefined> {
     let operation = await this.#awaitResult();
     const what = operation?.isUndo ? 'undo' : request.kind;
-    this.#count(`${what}: ${operation?.result}`);
+    this.#rig.count(`${what}: ${operation?.result}`);
     this.#checkResult(operation, isDisturbed);
 
     const { flaw } = this.#world;
     if (operation?.wayBack === 'done' && !operation.isUndo)
-      this.#count(`a ${what} goes back: ${flaw}`);
+      this.#rig.count(`a ${what} goes back: ${flaw}`);
     this.#world.flaw = null;
 
     if (operation?.phase !== 'over') {
       await this.#checkExplained();
-      this.#count('repeated commands');
+      this.#rig.count('repeated commands');
       const undoes =
         operation !== undefined &&
         canUndoDataRestore(operation) &&
         (operation.isUndo || this.#world.random.chance(0.5));
-      await (undoes ? this.#requestUndo() : this.#request(request));
+      const [advice] = (await this.#operator.readStatus()).steps.filter(
+        ({ code }) => code === (undoes && !operation?.isUndo ? 'undo' : 'repeat'),
+      );
+      if (undoes) this.#database.expectUndo();
+      else if (request.kind === 'restore') this.#database.expectRestore();
+      if (advice?.command) await this.#operator.type(advice.command);
+      else this.#rig.report('N6', `status does not offer to ${undoes ? 'undo' : 'repeat'} it`);
       operation = await this.#awaitResult();
     } else if (operation.hasStartFailed) {
-      this.#count(`a ${what} keeps both copies: ${flaw}`);
+      this.#rig.count(`a ${what} keeps both copies: ${flaw}`);
       const start = [{ name: dataUnit, desiredState: 'launched' as const, restart: true }];
-      await this.#ask('repairs and starts it', writeUnits(this.#writer(), start, { by: 'user' }));
+      await this.#rig.ask(
+        'repairs and starts it',
+        writeUnits(this.#rig.writer(), start, { by: 'user' }),
+      );
     }
 
-    await this.#pass(15_000);
+    await this.#rig.pass(15_000);
     this.#checkRunning(request, operation);
     this.#database.checkRows();
     return operation;
@@ -311,101 +295,65 @@ export class DataSimulation {
   #checkResult(operation: DataOperation | undefined, isDisturbed: boolean): void {
     const { flaw } = this.#world;
     const { result, phase, wayBack, isCanceled } = operation ?? {};
-    if (isCanceled && phase !== 'over') this.#report('N4', 'it was canceled, but not undone');
-    if (flaw !== null && result === 'done') this.#report('N5', `it is done, although the ${flaw}`);
+    if (isCanceled && phase !== 'over') this.#rig.report('N4', 'it was canceled, but not undone');
+    if (flaw !== null && result === 'done')
+      this.#rig.report('N5', `it is done, although the ${flaw}`);
     if (isDisturbed) return;
 
-    if (flaw === null && result !== 'done') this.#report('N4', 'it fails without a fault');
+    if (flaw === null && result !== 'done') this.#rig.report('N4', 'it fails without a fault');
     if (flaw !== null && flaw !== 'start fails after a write' && wayBack !== 'done')
-      this.#report('N5', `the ${flaw}, and it does not go back`);
+      this.#rig.report('N5', `the ${flaw}, and it does not go back`);
   }
 
   #checkRunning({ source, target }: Request, operation: DataOperation | undefined): void {
     const { phase, result, wayBack, isUndo, hasStartFailed } = operation ?? {};
     const hasNewData = wayBack !== 'done' && (isUndo || result === 'done' || hasStartFailed);
     const expected = hasNewData ? target : source;
-    if (phase !== 'over') this.#report('N4', `it stays ${phase}`);
+    if (phase !== 'over') this.#rig.report('N4', `it stays ${phase}`);
     if (!expected.isUnitRunning)
-      this.#report('N4', `it is ${result}, but nothing runs on ${expected.machine.id}`);
+      this.#rig.report('N4', `it is ${result}, but nothing runs on ${expected.machine.id}`);
     else if (!hasNewData && !this.#database.runsOnOriginal)
-      this.#report('N5', `it is ${result}, but the unit lacks its old data`);
+      this.#rig.report('N5', `it is ${result}, but the unit lacks its old data`);
   }
 
   async #awaitResult(): Promise<DataOperation | undefined> {
     for (let ms = 0; ms < finishMs; ms += 1_000) {
-      await this.#pass(1_000);
-      const operation = await this.#operation();
+      await this.#rig.pass(1_000);
+      const operation = await this.#rig.operation();
       if (operation?.result === undefined) continue;
-      this.#trace.say('result', `${operation.result} ${operation.phase} ${operation.error ?? ''}`);
+      this.#rig.trace.say(
+        'result',
+        `${operation.result} ${operation.phase} ${operation.error ?? ''}`,
+      );
       return operation;
     }
-    this.#report('N4', 'the operation does not end, although all machines are back');
+    this.#rig.report('N4', 'the operation does not end, although all machines are back');
     return undefined;
   }
 
   async #restoreCluster(backup: Backup): Promise<void> {
-    await this.#cluster.restore(backup);
-    await this.#cluster.bringBack();
-    const phase = (await this.#operation())?.phase;
-    this.#trace.say('user', `restores a backup from the phase ${phase}`);
-    this.#count(`restored backups: ${phase}`);
-    await this.#cluster.accept(0);
-    await this.#pass(20_000);
+    await this.#rig.cluster.restore(backup);
+    await this.#rig.cluster.bringBack();
+    const phase = (await this.#rig.operation())?.phase;
+    this.#rig.trace.say('user', `restores a backup from the phase ${phase}`);
+    this.#rig.count(`restored backups: ${phase}`);
+    await this.#rig.cluster.accept(0);
+    await this.#rig.pass(20_000);
     await this.#checkExplained();
-    await this.#cluster.replace(dataUnit);
-    await this.#pass(20_000);
+    await this.#rig.cluster.replace(dataUnit);
+    await this.#rig.pass(20_000);
     this.#database.checkRows();
   }
 
   async #checkExplained(via?: DataMachine): Promise<void> {
-    const snapshot = await this.#snapshot(via);
+    const snapshot = await this.#rig.snapshot(via);
     const phase = snapshot.dataOperations.get(dataUnit)?.phase ?? 'over';
     if (phase === 'over') return;
-    const known = { snapshot, now: this.#cluster.clock.now(), silentSince: null };
+    const known = { snapshot, now: this.#rig.cluster.clock.now(), silentSince: null };
     const isListed = findClusterProblems(known, explainer).some(
       ({ code }) => code === 'move-unfinished' || code === 'data-restore-unfinished',
     );
-    if (isListed) this.#count('waits in status');
-    else this.#report('N4', `it stays ${phase}, and status does not say so`);
-  }
-
-  #writer(via?: DataMachine) {
-    const machine = via?.machine ?? this.#cluster.machine(1);
-    return {
-      units: machine.registry.units,
-      inspector: { status: () => Promise.reject(new Error('systemctl is not simulated')) },
-      self: { machineId: machine.id },
-      explainer,
-      clock: this.#cluster.clock,
-      origin: { by: 'user' },
-      signal: new AbortController().signal,
-    };
-  }
-
-  async #snapshot(via?: DataMachine) {
-    const view = await this.#writer(via).units.cluster();
-    const snapshot = view.snapshot();
-    await view.close();
-    return snapshot;
-  }
-
-  async #operation(): Promise<DataOperation | undefined> {
-    return (await this.#snapshot()).dataOperations.get(dataUnit);
-  }
-
-  async #pass(ms: number): Promise<void> {
-    for (let left = ms; left > 0; left -= stepMs) {
-      await this.#cluster.clock.advance(Math.min(left, stepMs));
-      this.#database.write();
-    }
-  }
-
-  #count(what: string): void {
-    this.#counts[what] = (this.#counts[what] ?? 0) + 1;
-  }
-
-  #report(invariant: Invariant, seen: string): void {
-    this.#trace.say('check', `${invariant}: ${seen}`);
-    this.#violation ??= { invariant, about: [dataUnit], seen, at: this.#cluster.clock.monotonic() };
+    if (isListed) this.#rig.count('waits in status');
+    else this.#rig.report('N4', `it stays ${phase}, and status does not say so`);
   }
 }

@@ -96,7 +96,8 @@ export async function undoRestore(
 
   // Without such a restore, the request is refused with the reason, or follows a running undo.
   const restore = (await client.dataOperations()).find((each) => each.unit === unit);
-  if (restore?.canUndo === true) {
+  const step = (await client.dataWayBack(unit)).find(({ code }) => code === 'undo');
+  if (restore !== undefined && (restore.canUndo === true || step !== undefined)) {
     const id = restore.oldDataOn ?? '';
     const [machine] = await machinesWithName(client, id);
     const home = escapeControls(machine?.hostname ?? id);
@@ -108,9 +109,10 @@ export async function undoRestore(
           : 'is down or was removed from the cluster';
       throw new CommandFailedError(`the old data of ${unit} are on ${home}, which ${reason}`);
     }
-    terminal.printError(
-      `This will set aside all that ${unit} has written since its restore ${ageText(restore.restoredAt ?? restore.at, Date.now())} ago.`,
-    );
+    const age = ageText(restore.restoredAt ?? restore.at, Date.now());
+    const price =
+      step?.text ?? `This will set aside all that ${unit} has written since its restore ${age} ago`;
+    terminal.printError(escapeControls(`${price}.`));
     await confirm(terminal, options, `Stop ${unit}, and return to its old data on ${home}?`);
   }
 

@@ -1,4 +1,4 @@
-import { escapeControls, publicStatePath, restorePriceText } from '@muster/core';
+import { escapeControls, publicStatePath } from '@muster/core';
 import { chooseSnapshot, isOwnSnapshot, matchSnapshot } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
 import type { DataRestorePlanBody } from '@muster/protocol';
@@ -14,7 +14,7 @@ import { clientCluster, readClientOperation } from './client-cluster.ts';
 import { followOperation } from './follow-operation.ts';
 import { clusterIdentity, listSnapshots } from './list-snapshots.ts';
 import type { RepositoryAccess } from './list-snapshots.ts';
-import { sayPrice } from './say-price.ts';
+import { sayRestorePrice } from './say-price.ts';
 
 interface DataRestoreRequest extends ConfirmOptions, RepositoryAccess {
   /** The beginning of a snapshot's id, or `empty`. */
@@ -109,10 +109,7 @@ async function showSnapshot(
   const describe = (each: DataSnapshot): string =>
     `${each.id.slice(0, 8)} from ${ageText(each.at, Date.now())} ago, with ${formatByteSize(each.bytes)}`;
   say(`The snapshot${source ? ` of ${source.unit}` : ''} is ${describe(chosen)}.`);
-  // The repository itself has named the snapshot, so its time is exact.
-  const price = { loses: 'newer-writes', since: chosen.at } as const;
-  if (source === undefined)
-    await sayPrice(context, unit, () => false, { text: restorePriceText(chosen.at), price });
+  if (source === undefined) await sayRestorePrice(context, unit, chosen.at);
   const earlier = all
     .filter((each) => each.cluster !== own.cluster || isOwnSnapshot(each, own))
     .findLast(({ series, at }) => series !== chosen.series && at < chosen.at);
