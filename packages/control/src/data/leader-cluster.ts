@@ -1,4 +1,10 @@
-import { CommandFailedError, ConflictError, linkSignals, movesUnderWay } from '@muster/core';
+import {
+  CommandFailedError,
+  ConflictError,
+  linkSignals,
+  movesUnderWay,
+  tryOrNull,
+} from '@muster/core';
 import type { ClusterView, DesiredState, Log } from '@muster/core';
 import { MachineAbsentError } from '@muster/data';
 import type { DataCluster } from '@muster/data';
@@ -146,11 +152,22 @@ async function awaitUnits(
     if (waitsFor !== operation.record.waitsFor) operation.save({ waitsFor }).catch(() => {});
   };
   const view = await context.units.cluster();
-  const { signal, unlink } = linkSignals([operation.ended, operation.canceled]);
+  const lost = new AbortController();
+  const checkMachine = (): void => {
+    const { pins, machines, hostnames } = view.snapshot();
+    const id = pins.get(operation.record.unit)?.machine;
+    // Only their own machine can load the units, so the wait would have no end.
+    if (wait.until === 'loaded' && id !== undefined && !machines.has(id))
+      lost.abort(new MachineAbsentError(id, hostnames?.get(id) ?? id));
+  };
+  const unsubscribe = view.onChange(() => tryOrNull(checkMachine));
+  tryOrNull(checkMachine);
+  const { signal, unlink } = linkSignals([operation.ended, operation.canceled, lost.signal]);
   const timeoutMs = operation.record.timeoutMs ?? null;
   const request = { ...wait, machines: null, timeoutMs, rolling: null };
   await waitForUnits({ ...context, view, request, signal, send: (lines) => lines.forEach(take) });
   unlink();
+  unsubscribe();
   signal.throwIfAborted();
   if (failures.length > 0) throw new CommandFailedError(failures.join('\n'));
   await operation.save({ waitsFor: undefined });

@@ -76,8 +76,11 @@ export function wayBackOf(snapshot: ClusterSnapshot, unit: string, now: number):
   if (result === 'abandoned') return [force];
 
   const isStranded = kind === 'restore' && !snapshot.machines.has(machineNeededBy(operation));
-  if (isStranded && phase !== 'copying')
-    return [...stepsToKeepData(snapshot, operation), ...advisedSteps(otherData()), force];
+  if (isStranded && phase !== 'copying') {
+    const kept = stepsToKeepData(snapshot, operation);
+    const others = otherData().filter(({ copy }) => copy === undefined || copy !== kept[0]?.copy);
+    return [...kept, ...advisedSteps(others), force];
+  }
 
   if (result !== undefined) {
     const undo = isUndo ? [] : stepsToUndo(snapshot, operation);
@@ -133,12 +136,24 @@ function repeatStep({ machines }: ClusterSnapshot, operation: DataOperation): Wa
   };
 }
 
-/** A return to other data that has lost their machine may not have touched the present data yet. */
+/** Returns the way to the data that a return to older data was leaving when it lost their machine. */
 function stepsToKeepData(snapshot: ClusterSnapshot, operation: DataOperation): WayBackStep[] {
   const { unit, to, units, launched, loaded, isUndo } = operation;
   const home = snapshot.machines.get(to);
   const hasLeft = units.some((name) => (snapshot.pins.get(name)?.machine ?? to) !== to);
-  if (!isUndo || home === undefined || hasLeft || !hasIntactData(snapshot, to, units)) return [];
+  if (!isUndo || home === undefined) return [];
+
+  if (hasLeft) {
+    const copy = usableCopies(snapshot, unit).find((each) => isSetAsideOn(to, operation, each));
+    if (copy === undefined) return [];
+    const hasRun = operation.wayBack === 'done';
+    const cost = hasRun
+      ? 'gives up the older data, and what was written to those since'
+      : 'loses nothing';
+    const text = `${home.hostname} has the data that the unit was leaving. Keeping them ${cost}`;
+    return [{ ...copyStep(copy, null), price: hasRun ? unknownLoss : noLoss, text }];
+  }
+  if (!hasIntactData(snapshot, to, units)) return [];
 
   const commands = [
     `musterctl data cancel --force ${unit}`,
@@ -190,12 +205,21 @@ function stepsToUndo(snapshot: ClusterSnapshot, operation: DataOperation): WayBa
   ];
 }
 
+function usableCopies(snapshot: ClusterSnapshot, unit: string): DataCopy[] {
+  return dataCopiesOf(snapshot, unit).filter((copy) => copy.isReachable && copy.isComplete);
+}
+
+/** Whether a restore or a return has left or set aside a copy. The names of both hold a time. */
+function isSetAsideOn(machine: string | undefined, { id }: DataOperation, copy: DataCopy): boolean {
+  return copy.machine === machine && (copy.name === 'left' || copy.name >= `replaced-${id}`);
+}
+
 function stepsToCopies(
   snapshot: ClusterSnapshot,
   unit: string,
   stored: DataOperation | undefined,
 ): WayBackStep[] {
-  const copies = dataCopiesOf(snapshot, unit).filter((copy) => copy.isReachable && copy.isComplete);
+  const copies = usableCopies(snapshot, unit);
   if (stored === undefined) return copies.map((copy) => copyStep(copy, null));
 
   const latest = effectiveDataOperation(stored);
@@ -220,14 +244,14 @@ function stepsToCopies(
  * Whether the unit has used a copy right before its present data. Of any other copy, the records
  * do not tell whether it began with an old snapshot, and lacks what was written in between.
  */
-function isLeftBy(operation: DataOperation, { machine, name }: DataCopy): boolean {
-  const { kind, id, from, to, original, wayBack, result, hasStartFailed } = operation;
-  if (kind === 'restore')
-    return machine === original?.machine && (name === 'left' || name >= `replaced-${id}`);
+function isLeftBy(operation: DataOperation, copy: DataCopy): boolean {
+  const { kind, id, from, to, original, attempts, result, hasStartFailed } = operation;
+  if (kind === 'restore') return isSetAsideOn(original?.machine, operation, copy);
 
   const hasMoved = result === 'done' || hasStartFailed === true;
-  const former = wayBack === 'done' ? to : hasMoved && from;
-  return machine === former && (name === 'left' || name === `moved-${id}`);
+  // A move stops the units only after it has found the new machine without data.
+  const former = hasMoved ? from : attempts > 0 && to;
+  return copy.machine === former && ['left', `moved-${id}`].includes(copy.name);
 }
 
 /** @param completeAt - the time until which the copy is known to have all that was written */
@@ -238,7 +262,7 @@ function copyStep(copy: DataCopy, completeAt: number | null): WayBackStep {
     return {
       ...step,
       price: { loses: 'newer-writes', since: completeAt },
-      text: `${hostname} has all data from before the move. Going back to them loses only what was written after the move, since ${timeText(completeAt)}`,
+      text: `${hostname} has a complete copy from the move. Going back to it loses only what was written elsewhere since ${timeText(completeAt)}`,
     };
 
   const age = writtenAt === null ? '' : `, last written ${timeText(writtenAt)}`;

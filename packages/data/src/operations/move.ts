@@ -85,8 +85,29 @@ export class DataMove extends DataProcedure<DataMoveStep> {
       await host.say(`Starting ${launched.join(', ')} on ${host.hostnameOf(this.#from)} again`);
     if (this.state.stopRevision !== undefined) await this.#loadAgain();
     await this.writeState(launched, 'launched');
-    await this.cleanUp('discard');
+    if (await this.#mayBeOnlyCopy())
+      await this.addToError(
+        `${host.hostnameOf(this.state.to)} keeps its complete copy: see musterctl status`,
+      );
+    else await this.cleanUp('discard');
     return true;
+  }
+
+  /** Whether the new machine has a verified copy, while the old machine is down and may be lost. */
+  async #mayBeOnlyCopy(): Promise<boolean> {
+    const { attempts, to, paths } = this.state;
+    if (attempts === 0) return false;
+    const isSourceLost = await this.host.helperOn(this.#from).then(
+      () => false,
+      (error: unknown) => error instanceof MachineAbsentError,
+    );
+    if (!isSourceLost) return false;
+
+    const check = async () => (await this.machine(to)).run('assert-installed', paths);
+    return this.retrying(check).then(
+      () => true,
+      () => false,
+    );
   }
 
   /**

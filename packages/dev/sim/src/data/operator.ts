@@ -41,8 +41,9 @@ export class Operator {
     const rig = this.#rig;
     await rig.reportDirectories();
     const [snapshot, now] = [this.#defect(await rig.snapshot()), rig.cluster.clock.now()];
+    // The report of a newer copy offers a choice for a database that runs.
     const problems = findClusterProblems({ snapshot, now, silentSince: null }, explainer).filter(
-      ({ partOf }) => partOf === undefined,
+      ({ code, partOf }) => partOf === undefined && code !== 'data-copy-newer',
     );
     const lines = problems.flatMap(({ remedy }) => remedy?.split('\n') ?? []);
     for (const line of [...problems.map(({ title }) => title), ...lines])

@@ -45,7 +45,7 @@ export class Outage {
       await this.#secondFault();
     }
     await this.#followAdvice(second === 'during the command');
-    await this.#bringAllBack();
+    if (rig.violation === null) await this.#bringAllBack();
   }
 
   /** Begins an operation, and returns at some point of its course. */

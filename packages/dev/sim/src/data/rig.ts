@@ -53,7 +53,7 @@ export class DataRig {
       self: { machineId: via.machine.id },
       explainer,
       clock: this.cluster.clock,
-      origin: { by: 'user' },
+      origin: { by: 'user', at: Math.floor(this.cluster.clock.now()) },
       signal: new AbortController().signal,
     };
   }

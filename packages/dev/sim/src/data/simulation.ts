@@ -139,7 +139,8 @@ export class DataSimulation {
     };
     await this.#request(request);
     const operation = await this.#finish(request, await this.#injectFaults(request));
-    if (operation !== undefined && canUndoDataRestore(operation) && random.chance(0.3)) {
+    const isLatestRestore = operation?.kind === 'restore' && operation.previous === undefined;
+    if (isLatestRestore && canUndoDataRestore(operation) && random.chance(0.3)) {
       await this.#requestUndo();
       await this.#finish(request, await this.#injectFaults(request));
     }
