@@ -66,6 +66,8 @@ const firstVersions = {
   closedEtcdPort: 23,
   wildcardRoutes: 23,
   routeOnly: 23,
+  syncTokens: 24,
+  previewVariables: 24,
   dataCopies: 24,
   attempts: 24,
   logReaders: 24,

@@ -79,6 +79,11 @@ const optionVersions: readonly OptionVersion[] = [
     feature: 'sshKeys',
     describe: (_, text) => /^GenerateSecret=.*\{sshkey\}/m.test(text) && 'generates an ssh key',
   },
+  {
+    feature: 'syncTokens',
+    describe: (_, text) =>
+      /^ExecStart=\S*musterctl sync .*--token-file/m.test(text) && 'syncs with a token',
+  },
   { feature: 'checks', describe: ({ checksOption: option }) => option && `has ${option}=` },
 ];
 

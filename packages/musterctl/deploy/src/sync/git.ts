@@ -24,11 +24,20 @@ interface RunOptions {
   readonly write?: (piece: Buffer) => void;
 }
 
+export interface GitLogin {
+  /** It is removed from messages, in case the server quotes it. */
+  readonly secret: string;
+  readonly settings: readonly string[];
+  readonly env: NodeJS.ProcessEnv;
+}
+
 /**
- * Runs the installed git, with the user's settings, on a temporary bare repository. Nothing is
+ * Runs the installed git, with the user's settings, on a private bare repository. Nothing is
  * checked out, so that no hook, filter or submodule of the remote repository can run.
  */
 export class Git {
+  readonly directory: string;
+  readonly #login: GitLogin | undefined;
   readonly #options: readonly string[];
   readonly #signal: AbortSignal;
   readonly #timeoutSeconds: number | undefined;
@@ -46,8 +55,11 @@ export class Git {
    * @param signal - kills git and its child processes when it aborts
    * @param timeoutSeconds - the limit for each call, since a long build may lie between two of them
    */
-  constructor(directory: string, signal: AbortSignal, timeoutSeconds?: number) {
+  constructor(directory: string, signal: AbortSignal, timeoutSeconds?: number, login?: GitLogin) {
     const settings = ['core.hooksPath=/dev/null', 'gc.auto=0', 'maintenance.auto=false'];
+    settings.push(...(login?.settings ?? []));
+    this.directory = directory;
+    this.#login = login;
     this.#options = [`--git-dir=${directory}`, ...settings.flatMap((each) => ['-c', each])];
     this.#signal = signal;
     this.#timeoutSeconds = timeoutSeconds;
@@ -68,7 +80,7 @@ export class Git {
     return new Promise((resolve, reject) => {
       // `detached` starts a new session, so that ssh has no terminal to prompt for a password.
       const child = spawn('git', [...this.#options, ...args], {
-        env: { ...this.#env, ...env },
+        env: { ...this.#env, ...this.#login?.env, ...env },
         detached: true,
         stdio: 'pipe',
       });
@@ -111,7 +123,7 @@ export class Git {
         const isAborted = signals.some(({ aborted }) => aborted);
         const isTooLong = out.length > maxStdoutTextBytes;
         if (status === 0 && !isAborted && !isTooLong) return resolve(out);
-        let reason = reasonIn(err);
+        let reason = explain(err, this.#login);
         if (isAborted) reason = tooLate;
         if (isTooLong) reason = `git's answer is larger than ${formatBytes(maxStdoutTextBytes)}`;
         reject(errorOf(reason));
@@ -138,6 +150,27 @@ export class Git {
     }
     return blobs;
   }
+}
+
+/** Returns git's reason, with a remedy if the login has failed. git has no codes for these cases. */
+function explain(errors: string, login: GitLogin | undefined): string {
+  const reason = reasonIn(login ? errors.replaceAll(login.secret, '[token]') : errors);
+  const withRemedy = (remedy: string): string => `${reason.replace(/\.$/, '')}. ${remedy}`;
+  if (/Permission denied \(publickey/.test(reason))
+    return withRemedy(
+      'Add the public key to the repository as a deploy key. On GitHub, the organization must allow these under Settings, Member privileges, Deploy keys. Otherwise use https and a token',
+    );
+  if (login === undefined)
+    return /could not read Username/.test(reason)
+      ? withRemedy('A private repository needs "new sync --token", or "sync --token-file"')
+      : reason;
+  if (/returned error: 30\d/.test(reason))
+    return withRemedy(
+      'A token follows no redirect: use the URL that the host shows for cloning, which may end in .git',
+    );
+  return /Authentication failed|returned error: 40[13]/.test(reason)
+    ? withRemedy('The token may have expired, lack the right to read, or need --token-user')
+    : reason;
 }
 
 /**

@@ -22,7 +22,7 @@ export function sshServerOf(url: string): SshServer | null {
   if (host !== undefined) return { host: host.replace(/[[\]]/g, '').toLowerCase(), port };
   if (/^\w+:\/\/[^/]*@/.test(url))
     throw new UsageError(
-      "a login in the URL would be written into a unit file: name the repository's ssh URL, such as git@example.org:team/shop.git, and the cluster makes a key for it",
+      'a login in the URL would be written into a unit file: name the repository\'s ssh URL, such as git@example.org:team/shop.git, and the cluster makes a key for it. For https, remove the login and its "@", and say --token',
     );
   if (/^(?:https?|git|file):\/\/./.test(url)) return null;
   throw new UsageError(

@@ -98,6 +98,14 @@ test('a variable CI of the project does not make the job pass for a CI runner', 
   expect(read('sync/sync-shop.service')).toMatch(/^UnsetEnvironment=CI$/m);
 });
 
+test('with --token, the unit names a secret', async () => {
+  const { out } = await ctl(`new sync ${publicUrl} --token --token-user oauth2`);
+  const secret = /credential set (sync-token-shop-\w+)/.exec(out)?.[1];
+  const unit = read('sync/sync-shop.service');
+  expect(unit).toContain(`\nLoadCredential=token:${secret}\n`);
+  expect(unit).toContain(' --token-file=${CREDENTIALS_DIRECTORY}/token --token-user=oauth2 -- ');
+});
+
 test("an application's own folder sync is left alone", async () => {
   writeFiles(current().dir, { 'sync/index.js': '' });
   expect(await ctl(`new sync ${publicUrl}`)).toMatchObject(ending(1, 'has other files'));
@@ -111,6 +119,9 @@ test.each([
   [`new sync ${publicUrl} --path ../units`, 'top of the repository'],
   [`new sync ${publicUrl} --with redis`, '--with is for applications'],
   [`new sync ${publicUrl} --env staging --as-deployer shop`, '--as-deployer staging-shop'],
+  ['new sync http://git.example/shop --token', 'begins with https://'],
+  ['new sync https://team@git.example/shop --token', 'remove the login'],
+  [`new sync ${publicUrl} --token-user me`, 'needs --token'],
   ['new static --branch main', '--branch is only for "new sync"'],
   ['new static more', 'too many arguments'],
 ])('"%s" is refused', async (line, text) => {

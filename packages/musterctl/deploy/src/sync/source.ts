@@ -1,14 +1,18 @@
-import { escapeControls } from '@muster/core';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { escapeControls, tryOrNull } from '@muster/core';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { borrowClone, changeClone } from './cached-clone.ts';
 import { GitCommitFiles } from './commit-tree.ts';
 import { redactUrlCredentials } from './git.ts';
 import type { Git } from './git.ts';
+import type { TokenOptions } from './https-token.ts';
 import { highestMatchingTag } from './tag-pattern.ts';
 
 /**
  * The git repository and ref to sync. Without a branch, tag or commit, the default branch is used.
  */
-export interface GitSource {
+export interface GitSource extends TokenOptions {
   readonly url: string;
   readonly branch?: string;
   /** A name, or a pattern with `*`. */
@@ -34,6 +38,7 @@ export interface RemoteHead {
   readonly label: string;
 }
 
+const fetchOptions = ['--quiet', '--depth=1', '--no-tags', '--no-recurse-submodules'];
 const tagPrefix = 'refs/tags/';
 /** The list of names is short, so a host that needs longer than this is taken to hang. */
 const listingTimeoutSeconds = 60;
@@ -43,28 +48,11 @@ export async function resolveRemoteHead(git: Git, source: GitSource): Promise<Re
   const { url, branch, tag, commit } = source;
   let ref = refOf(source);
   if (commit !== undefined) return { id: commit, ref, label: `commit ${commit.slice(0, 7)}` };
-  const lines = await git.run(
-    [
-      'ls-remote',
-      '--symref',
-      '--',
-      url,
-      ref,
-      peeled(ref),
-      ...(branch === undefined ? [] : [tagPrefix + branch]),
-    ],
-    `cannot fetch ${url}`,
-    { timeoutSeconds: listingTimeoutSeconds },
-  );
-  const ids = new Map(
-    lines
-      .split('\n')
-      .filter((line) => /^[0-9a-f]+\t/.test(line))
-      .map((line) => {
-        const [id, name = ''] = line.split('\t');
-        return [name, id];
-      }),
-  );
+  const lines =
+    ref === 'HEAD'
+      ? await listDefaultBranch(git, url)
+      : await listRefs(git, url, tag === undefined ? '--heads' : '--tags', [ref, peeled(ref)]);
+  const ids = idsByRef(lines);
   if (ref.includes('*')) ref = highestMatchingTag([...ids.keys()], ref) ?? ref;
   const id = ids.get(peeled(ref)) ?? ids.get(ref);
   if (id !== undefined) return { id, ref, label: labelOf(source, ref, lines) };
@@ -72,14 +60,88 @@ export async function resolveRemoteHead(git: Git, source: GitSource): Promise<Re
   if (tag !== undefined) missing = `tag ${tag} (${ref})`;
   if (tag?.includes('*')) missing = `tag ${tag}, in which * stands for a version such as 1.2.3`;
   if (branch !== undefined) missing = `branch ${branch} (${ref})`;
-  const hint = ids.has(`${tagPrefix}${branch}`) ? ', but such a tag: --tag follows it' : '';
+  const isTag =
+    branch !== undefined && (await listRefs(git, url, '--tags', [tagPrefix + branch])) !== '';
+  const hint = isTag ? ', but such a tag: --tag follows it' : '';
   throw new CommandFailedError(
     escapeControls(redactUrlCredentials(`${url} has no ${missing}${hint}`)),
   );
 }
 
 /**
- * Makes a shallow fetch of the source's current commit.
+ * @param flag - the server applies only `--heads` and `--tags`. Otherwise it sends all refs, with one
+ * for each pull request, and git compares them with the patterns.
+ */
+function listRefs(
+  git: Git,
+  url: string,
+  flag: '--heads' | '--tags' | '--symref',
+  patterns: readonly string[],
+): Promise<string> {
+  return git.run(['ls-remote', flag, '--', url, ...patterns], `cannot fetch ${url}`, {
+    timeoutSeconds: listingTimeoutSeconds,
+  });
+}
+
+/**
+ * Returns what `git ls-remote --symref URL HEAD` prints. Only `git fetch` asks a server for HEAD
+ * alone, and only its trace shows the answer. The second ref is missing, so it stops after that.
+ */
+async function listDefaultBranch(git: Git, url: string): Promise<string> {
+  await initRepository(git);
+  const trace = path.resolve(git.directory, 'packets');
+  const packets = (): string => tryOrNull(() => readFileSync(trace, 'utf8')) ?? '';
+  const args = ['fetch', '--dry-run', ...fetchOptions, '--', url, 'HEAD', 'refs/muster/missing'];
+  const options = { env: { GIT_TRACE_PACKET: trace }, timeoutSeconds: listingTimeoutSeconds };
+  await git.run(args, `cannot fetch ${url}`, options).catch((error: unknown) => {
+    if (packets() === '') throw error;
+  });
+  const [, id, target] =
+    /< ([0-9a-f]{40,64}) HEAD\b(?:.*\bsymref(?:-target|=HEAD):(\S+))?/.exec(packets()) ?? [];
+  // The trace has escapes for names that are not ASCII.
+  if (id === undefined || target?.includes('\\')) return listRefs(git, url, '--symref', ['HEAD']);
+  return `${target === undefined ? '' : `ref: ${target}\tHEAD\n`}${id}\tHEAD\n`;
+}
+
+function idsByRef(listing: string): Map<string, string> {
+  const lines = [...listing.matchAll(/^([0-9a-f]+)\t(.+)$/gm)];
+  return new Map(lines.map(([, id = '', name = '']) => [name, id]));
+}
+
+/** The hash function is set by a variable, because git before 2.28 would refuse --object-format. */
+async function initRepository(git: Git, hashFunction = 'sha1'): Promise<void> {
+  const env = { GIT_DEFAULT_HASH: hashFunction };
+  await git.run(['init', '--quiet', '--bare', '--template='], 'cannot make a repository', { env });
+}
+
+/** Points refs/sync to the head, and downloads only what the cached clone lacks. */
+async function updateClone(git: Git, source: GitSource, head: RemoteHead): Promise<void> {
+  const { url, branch, tag } = source;
+  // git fetches only between repositories with the same hash function.
+  const hashFunction = head.id.length === 64 ? 'sha256' : 'sha1';
+  const key = [url, branch, tag, hashFunction];
+  const isCached = await borrowClone(git.directory, key);
+  const cachedId = () => git.run(['rev-parse', 'refs/sync^{commit}'], '').catch(() => '');
+  if (isCached && (await cachedId()).trim() === head.id) return;
+
+  await changeClone(git.directory, key, async () => {
+    if (!isCached) await initRepository(git, hashFunction);
+    // Loose objects would outlast the repacking below, and so would those that a reflog names.
+    const settings = ['-c', 'fetch.unpackLimit=1', '-c', 'core.logAllRefUpdates=false'];
+    const refspec = `+${head.ref}:refs/sync`;
+    await git.run(
+      [...settings, 'fetch', ...fetchOptions, '--', url, refspec],
+      `cannot fetch ${url}`,
+    );
+    if (!isCached) return;
+    // This drops the previous commit, so that the clone never has more than one.
+    const repack = ['repack', '-a', '-d', '-q', '-n', '--window=0', '--no-write-bitmap-index'];
+    await git.run(repack, `cannot pack the clone of ${url}`);
+  });
+}
+
+/**
+ * Makes a shallow fetch of the source's current commit, unless the cached clone has it.
  * @param head - the result of `resolveRemoteHead`. The branch may have moved on since then.
  */
 export async function fetchCommit(
@@ -88,15 +150,7 @@ export async function fetchCommit(
   head: RemoteHead,
 ): Promise<FetchedCommit> {
   const { url, signed } = source;
-  // git fetches only between repositories with the same hash function. The variable is used
-  // because versions before 2.28 would refuse --object-format.
-  await git.run(
-    ['init', '--quiet', '--bare', '--template='],
-    'cannot make a temporary repository',
-    { env: { GIT_DEFAULT_HASH: head.id.length === 64 ? 'sha256' : 'sha1' } },
-  );
-  const options = ['--quiet', '--depth=1', '--no-tags', '--no-recurse-submodules'];
-  await git.run(['fetch', ...options, '--', url, `${head.ref}:refs/sync`], `cannot fetch ${url}`);
+  await updateClone(git, source, head);
   const failure = `cannot read the commit of ${url}`;
   const shown = await git.run(
     ['log', '-1', '--no-show-signature', '--format=%H%n%s', 'refs/sync^{commit}', '--'],

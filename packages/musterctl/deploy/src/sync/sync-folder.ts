@@ -10,11 +10,13 @@ import type { Terminal } from '@muster/cli-base/output/terminal';
 import { fillTemplateText, readTemplateFolder } from '@muster/new-project/stack-templates';
 import { installGitCommand } from './git.ts';
 import { sshServerOf, withHostKeys } from './host-keys.ts';
+import { tokenOriginOf } from './https-token.ts';
 import { passedSyncFlags } from './sync-options.ts';
 import type { SyncOptions } from './sync-project.ts';
 
 export interface NewSyncOptions extends Partial<SyncOptions>, ConfirmOptions {
   readonly asDeployer?: string;
+  readonly token?: boolean;
   readonly update?: boolean;
 }
 
@@ -32,14 +34,20 @@ export async function addSyncUnits(
   terminal: Terminal,
 ): Promise<string[]> {
   assertDeployerOfEnvironment(options);
+  if (options.token) tokenOriginOf(url);
+  else if (options.tokenUser !== undefined) throw new UsageError('--token-user needs --token');
   const server = sshServerOf(url);
   const repository = nameFrom([/([^/:]*?)(?:\.git)?\/*$/.exec(url)?.[1]]).slice(0, 40) || 'git';
   const name = unitNameOf(repository, options);
   // Each repository can have such a folder, and their applies must not prune each other's units.
   const project = readProjectName() ?? nameFrom(['sync', repository]);
   // GitHub accepts a deploy key for only one repository.
-  const key = server !== null && `sync-key-${repository}-${hash('sha256', url).slice(0, 6)}`;
-  const values = { name, key, arguments: syncArguments(url, options).map(quoteWord).join(' ') };
+  const suffix = `${repository}-${hash('sha256', url).slice(0, 6)}`;
+  const key = server !== null && `sync-key-${suffix}`;
+  const token = options.token && `sync-token-${suffix}`;
+  const words = syncArguments(url, options).map(quoteWord);
+  if (token) words.unshift('--token-file=${CREDENTIALS_DIRECTORY}/token');
+  const values = { name, key, token, arguments: words.join(' ') };
 
   const files = new Map([[settingsFile, read(settingsFile) ?? `project: ${project}\n`]]);
   for (const [template, text] of readTemplateFolder(folder)) {
@@ -62,6 +70,9 @@ export async function addSyncUnits(
     `Wrote these files of the project ${project}:`,
     ...written.map((path) => `  ${path}`),
     '',
+    ...(token
+      ? [`Store a token that can read the repository: musterctl credential set ${token}`]
+      : []),
     `Now run "musterctl apply ${folder}"${key ? ', which prints the key to add to the repository' : ''}.`,
     `If the servers lack git: ${installGitCommand}`,
     ...(options.asDeployer === undefined

@@ -13,6 +13,7 @@ export const passedSyncFlags = [
   ['profile', '--profile'],
   ['atomic', '--atomic'],
   ['reset', '--reset'],
+  ['tokenUser', '--token-user'],
   ['asDeployer', '--as-deployer'],
 ] as const;
 
@@ -34,6 +35,7 @@ export function withSyncOptions(command: Command): Command {
       'the directory of the unit files (default: the top); repeat it for layers',
       collectRepeatedOption,
     )
+    .option('--token-user <name>', 'the user name of the token (default: x-token-auth)', parseUser)
     .option('--atomic', 'undo the whole revision if a unit fails');
 }
 
@@ -43,6 +45,11 @@ const refName = /^[^\s:*?[\\^~]+$/;
 function parseBranch(name: string): string {
   if (refName.test(name)) return name;
   throw new InvalidArgumentError('It must be the name of one branch, such as main.');
+}
+
+function parseUser(name: string): string {
+  if (/^[^\p{Cc}:]+$/u.test(name)) return name;
+  throw new InvalidArgumentError('It must be a user name, without a colon.');
 }
 
 function parseTag(name: string): string {

@@ -1,6 +1,3 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
@@ -32,6 +29,7 @@ import type { DesiredProject, FetchedPlan } from '../projects/plan-project.ts';
 import { buildDesiredProject, readDeployment, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
 import { buildCommit, throwIfBuildJustFailed } from './build-commit.ts';
+import { createWorkDirectory, releaseWorkDirectory } from './cached-clone.ts';
 import { CommitCache, hashUnits, hashWithoutHints } from './commit-cache.ts';
 import type { UnitsFromCommit } from './commit-cache.ts';
 import { commitSourceLocator } from './commit-listing.ts';
@@ -40,6 +38,7 @@ import { fingerprintVariables, isCommitUndone } from './commit-variables.ts';
 import { driftLines, detectDrift } from './drift.ts';
 import type { Drift } from './drift.ts';
 import { defaultTimeoutSeconds, Git } from './git.ts';
+import { tokenLogin } from './https-token.ts';
 import { assertKeepsIgnoredFiles } from './ignored-files.ts';
 import { assertOnlySync, recordSource } from './record-source.ts';
 import { fetchCommit, resolveRemoteHead } from './source.ts';
@@ -99,17 +98,17 @@ async function syncOnce(context: CommandContext, options: SyncOptions): Promise<
   if (job?.isTrial) return context.terminal.printError('A trial restore does not follow git.');
   const { projects } = await client.projects();
   assertFreshResponse(context);
-  const directory = mkdtempSync(path.join(tmpdir(), 'muster-sync-'));
+  const directory = createWorkDirectory();
   try {
     await runInterruptibly(async (signal) => {
-      const git = new Git(directory, signal, options.timeout);
+      const git = new Git(directory, signal, options.timeout, tokenLogin(options));
       context.terminal.progress('Fetching the commit');
       const head = await resolveRemoteHead(git, options);
       return syncHead({ ...context, client, options, projects, signal, head, job }, git);
     });
   } finally {
     context.terminal.progress(null);
-    rmSync(directory, { recursive: true, force: true });
+    releaseWorkDirectory(directory);
   }
 }
 

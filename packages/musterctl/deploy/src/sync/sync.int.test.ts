@@ -96,7 +96,7 @@ test('without news nothing is fetched or written', async () => {
   expect((await sync('repo')).out).toContain('Nothing new for shop');
   env['GIT_TRACE'] = at('trace');
   expect((await sync('repo')).out).toContain('Nothing new for shop');
-  expect(readFileSync(at('trace'), 'utf8')).not.toContain('fetch');
+  expect(readFileSync(at('trace'), 'utf8')).not.toContain('pack-objects');
   expect(cli.cluster.store.writes).toBe(writes);
 });
 
@@ -218,7 +218,7 @@ test('a tag or a commit is followed instead of a branch', async () => {
   expect(await result('--tag', 'v1')).toMatchObject({ result: 'begun', commit: tagged });
   env['GIT_TRACE'] = at('trace');
   expect(await result('--tag', 'v1')).toMatchObject({ result: 'unchanged', commit: tagged });
-  expect(readFileSync(at('trace'), 'utf8')).not.toContain('fetch');
+  expect(readFileSync(at('trace'), 'utf8')).not.toContain('pack-objects');
   git('tag', '--force', 'v1');
   expect(await result('--tag', 'v1')).toMatchObject({ commit: git('rev-parse', 'HEAD') });
   expect(await sync('--branch', 'v1', 'repo')).toMatchObject(failure('--tag follows it'));
@@ -303,11 +303,11 @@ test('of two runs at once, the slower one with the older commit is refused', asy
   expect(revision()).toBe(1);
 });
 
-test('failures of git are one sentence with the cause, and without passwords', async () => {
+test('failures of git are one line with the cause, and without passwords', async () => {
   expect(await sync('--branch', 'none', 'repo')).toMatchObject(failure('refs/heads/none'));
   serveWith('echo "Permission denied (publickey)." >&2; exit 255');
-  expect((await sync('server:repo')).err).toBe(
-    'error: cannot fetch server:repo: Permission denied (publickey).\n',
+  expect((await sync('server:repo')).err).toMatch(
+    /^error: cannot fetch server:repo: Permission denied \(publickey\)\. .*Deploy keys.*\n$/,
   );
   serveWith('sleep 600');
   expect(await sync('--timeout', '1', 'server:repo')).toMatchObject(failure('took too long'));
@@ -361,7 +361,7 @@ test('a changed variable is deployed at once, but brings no undone commit back',
   await cli.musterctl('rollout', 'undo', '--no-block', 'shop', '2');
   expect((await syncWith('c')).out).toContain('the undo stays');
   expect((await syncWith('c', { GIT_TRACE: at('trace') })).out).toContain('the undo stays');
-  expect(readFileSync(at('trace'), 'utf8')).not.toContain('fetch');
+  expect(readFileSync(at('trace'), 'utf8')).not.toContain('pack-objects');
   expect(revision()).toBe(4);
 });
 

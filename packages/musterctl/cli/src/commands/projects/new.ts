@@ -99,6 +99,7 @@ const syncHeading = 'Options for sync:';
 
 function addSyncOptions(verb: Command): Command {
   return withEnvironmentOptions(withSyncOptions(verb.optionsGroup(syncHeading)))
+    .option('--token', 'log in over https with a token, which you store as a secret')
     .option('--reset', 'let each sync undo what was changed by hand')
     .option('-y, --yes', "accept the git host's keys without asking");
 }

@@ -17,6 +17,7 @@ export function defineGitSyncVerb(verb: Command, context: CommandContext): void 
         .argParser(parseCommit)
         .conflicts(['branch', 'tag']),
     )
+    .option('--token-file <file>', 'log in over https with the token in this file')
     .option('--signed', 'take only a commit that `git verify-commit` accepts')
     .option('--project <name>', 'the project (default: from muster.yaml)', parseProjectName);
   withPlanOptions(withEnvironmentOptions(verb)).action(async (url: string) => {
