@@ -41,7 +41,7 @@ step_measure() {
   if has_image "$name"; then
     name=$(image_file "$name")
   fi
-  kib=$(size_in_kib -x "$name")
+  kib=$(size_in_kib "$name")
   written=$(find "$name" -xdev -printf '%T@\n' | LC_ALL=C sort -n | tail -n 1)
   echo "$kib $written"
 }
