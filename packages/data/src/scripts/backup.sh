@@ -319,7 +319,8 @@ forget_or_warn() {
 record_output() {
   local file=$RECORD/$1
   shift
-  if ! { "$@" >"$file.new" && mv "$file.new" "$file"; }; then
+  # Without the subshell, the watchdog would keep the output of the job open for seconds.
+  if ! { ("$@") >"$file.new" && mv "$file.new" "$file"; }; then
     rm -f "$file.new" "$file" || true
   fi
 }
