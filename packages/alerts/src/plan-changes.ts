@@ -46,13 +46,15 @@ const maxOpen = { units: 500, all: 1000 };
  * Whether the receiver has yet to learn of a problem. An open alert is not repeated when its symptom
  * changes. The exception is a machine for which further units begin to wait, as after it was back
  * for a moment: its first alert has said nothing of their outage, and advises nothing for their data.
+ * Each further commit that fails is news too.
  */
 function isNews(
-  { title, blockedUnits }: AlertSubject,
+  { title, blockedUnits, commit }: AlertSubject,
   open: OngoingAlert | undefined,
   history: ProblemHistory | undefined,
 ): boolean {
   if (open === undefined) return true;
+  if (commit !== undefined) return commit !== open.commit;
   return title !== open.title && blockedUnits.some((unit) => !history?.reported?.units.has(unit));
 }
 
@@ -136,19 +138,23 @@ export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
     else open.delete(problem.key);
   };
   for (const subject of observation.subjects.values()) {
-    const { key, code, title, isExcused, why, recovery } = subject;
-    const isDue = !isExcused && (times.get(key)?.heldMs ?? 0) >= afterMs;
+    const { key, code, title, commit, isExcused, isFinal = false, why, recovery } = subject;
+    const isDue = !isExcused && (isFinal || (times.get(key)?.heldMs ?? 0) >= afterMs);
     const hasRoom = open.has(key) || open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
     if (isDue && hasRoom && isNews(subject, open.get(key), times.get(key)))
-      add('began', { key, code, title }, { why, ...(recovery && { recovery }) });
+      add('began', { key, code, title, ...(commit && { commit }) }, { why, ...(recovery && { recovery }) });
   }
   for (const problem of record.open)
     if ((times.get(problem.key)?.goneMs ?? 0) >= endAfterMs) add('ended', problem, { why: '' });
-  if (changes.length === 0) return record;
+  return changes.length === 0 ? record : enqueue({ ...record, open: [...open.values()] }, changes);
+}
+
+/** Adds changes to the queue, and drops the oldest if it is full. */
+export function enqueue(record: AlertState, changes: readonly AlertEvent[]): AlertState {
   const all = [...record.unsent, ...changes];
   const unsent = all.slice(-maxUnsent);
   const dropped = record.dropped + all.length - unsent.length;
-  return { ...record, open: [...open.values()], unsent, dropped };
+  return { ...record, unsent, dropped };
 }
 
 /** Removes delivered changes or stores the failure. Returns `record` itself if nothing changes. */

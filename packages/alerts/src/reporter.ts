@@ -7,6 +7,7 @@ import type {
   AlertState,
 } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
+import { queueDeployMessages } from './deploy-messages.ts';
 import {
   queueDueAlerts,
   applyDeliveryResult,
@@ -111,7 +112,8 @@ class Reporter {
 
   async #recordChanges(observation: ProblemSnapshot): Promise<void> {
     const { view, leadership, clock } = this.#options;
-    const { notify, notified, revision } = view.snapshot();
+    const snapshot = view.snapshot();
+    const { notify, notified, revision } = snapshot;
     if (notify === null) return;
     const [stored, result, now] = [notified ?? emptyAlertState, this.#result, clock.now()];
     // Cap the elapsed time, because nothing was observed while passes were failing.
@@ -120,7 +122,7 @@ class Reporter {
     this.#times = advanceProblemTimes(this.#times, observation, stored.open, ms);
     const moment = { observation, times: this.#times, afterMs: notify.afterMs, revision, now };
     const delivered = result === null ? stored : applyDeliveryResult(stored, result, now);
-    const next = queueDueAlerts(delivered, moment);
+    const next = queueDeployMessages(queueDueAlerts(delivered, moment), snapshot, now);
     if (next !== stored) {
       const written = await leadership.writeNotified(next, notify.modRevision);
       if (written === null) throw new ConflictError('the notifications or the leader have changed');

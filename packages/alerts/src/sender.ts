@@ -149,9 +149,9 @@ export function formatAlertBody(
   return `${format === 'text' ? text : JSON.stringify(body)}\n`;
 }
 
-/** In a burst, the lines about units are left out first, so that they hide no dead machine. */
+/** In a burst, lines about units and deploys are left out first, so that they hide no dead machine. */
 function textOf({ unsent, dropped }: AlertState, maxLength: number): string {
-  const isUnit = ({ key }: AlertEvent): number => Number(key.startsWith('unit/'));
+  const isUnit = ({ key }: AlertEvent): number => Number(/^(unit|deploy)\//.test(key));
   let length = 0;
   const shown = new Set(
     unsent
@@ -164,8 +164,10 @@ function textOf({ unsent, dropped }: AlertState, maxLength: number): string {
 }
 
 function changeText({ state, code, title, recovery }: AlertEvent): string {
+  if (code === 'deployed') return `Deployed: ${title}`;
   const headline = `${state === 'began' ? 'Began' : 'Ended'}: ${title}`;
   if (recovery === undefined) return headline;
+  if (code === 'commit-failed') return `${headline}\n  See why: ${recovery.join('; ')}`;
   const caption =
     code === 'packages-stopped'
       ? ['Check that it was taken back, and continue without the bad package:']

@@ -10,6 +10,8 @@ export interface AlertSubject extends OngoingAlert {
   readonly recovery?: readonly string[];
   /** True if the problem is expected, as while its machines reboot. The alert neither begins nor ends. */
   readonly isExcused: boolean;
+  /** True if the problem does not pass by itself, so that its alert need not wait. */
+  readonly isFinal?: boolean;
   /** The units that wait for a lost machine. */
   readonly blockedUnits: readonly string[];
 }

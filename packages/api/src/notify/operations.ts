@@ -35,7 +35,8 @@ export const notifyOperations = defineOperations({
         const stored = await units.notify.read();
         const snapshot = (await units.cluster()).snapshot();
         assertFeatureSupported(snapshot, request.format === 'chat' ? 'chat' : 'notify');
-        const known = { units: snapshot.units, origin };
+        if (request.deploys === true) assertFeatureSupported(snapshot, 'deployMessages');
+        const known = { units: snapshot.units, revision: snapshot.revision, origin };
         const { settings, urls } = decideNotifySettings(request, stored, known);
         if (request.testFirst === true) {
           const calls = (await context.testNotify?.(exchange.signal, { settings, urls })) ?? [];
@@ -72,7 +73,8 @@ function render({ revision, notify, notified }: ClusterSnapshot): AlertSettingsB
   const { open = [], unsent = [], dropped = 0, failure = null } = notified ?? {};
   const progress = { open, unsent: unsent.length + dropped, failure };
   if (notify === null) return { revision, settings: null, ...progress };
-  const { modRevision: _, ...settings } = notify;
+  const { modRevision: _, deploysAfter, ...rest } = notify;
+  const settings = { ...rest, ...(deploysAfter !== undefined && { deploys: true as const }) };
   return { revision, settings, ...progress };
 }
 
@@ -80,7 +82,7 @@ async function readRequest(exchange: HttpExchange): Promise<AlertSettingsPatch> 
   const body = await readSecretBody(exchange, schemas.alertSettingsPatch, maxBodyBytes);
   if (body !== null) return body;
   throw new InvalidInputError(
-    'the body must be JSON, and may have the texts "webhook", "unit" and "heartbeat", a "format" of json, text or chat, and "afterMs" of up to a day',
+    'the body must be JSON, and may have the texts "webhook", "unit" and "heartbeat", a "format" of json, text or chat, the flag "deploys", and "afterMs" of up to a day',
   );
 }
 
@@ -98,7 +100,7 @@ async function renderAfterWrite({ units }: ControlContext, revision: Revision | 
 function decideNotifySettings(
   request: AlertSettingsPatch,
   stored: Stored | null,
-  { units, origin }: { readonly units: ClusterSnapshot['units']; readonly origin: Origin },
+  { units, revision, origin }: Pick<ClusterSnapshot, 'units' | 'revision'> & { origin: Origin },
 ): Stored {
   if (request.webhook !== undefined && request.unit !== undefined)
     throw new InvalidInputError('give either a webhook or a unit, not both');
@@ -114,7 +116,12 @@ function decideNotifySettings(
       'nobody would be told: give a webhook, a unit or a heartbeat, or turn notifications off',
     );
   }
-  const flags = { hasWebhook: webhook !== null, hasHeartbeat: heartbeat !== null };
+  const { deploys = old.deploysAfter !== undefined } = request;
+  const flags = {
+    hasWebhook: webhook !== null,
+    hasHeartbeat: heartbeat !== null,
+    ...(deploys && { deploysAfter: old.deploysAfter ?? revision }),
+  };
   return {
     settings: { ...flags, unit, format, afterMs, origin, modRevision: old.modRevision ?? 0 },
     urls: { webhook, heartbeat },

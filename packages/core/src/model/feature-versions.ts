@@ -71,6 +71,7 @@ const firstVersions = {
   dataCopies: 24,
   attempts: 24,
   logReaders: 24,
+  deployMessages: 24,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

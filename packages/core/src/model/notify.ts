@@ -12,6 +12,8 @@ export interface NotifySettings {
   readonly format: (typeof notifyFormats)[number];
   /** A problem is reported once it has lasted this long in total. */
   readonly afterMs: number;
+  /** Deploys that were stored after this etcd revision are announced. Absent if none are. */
+  readonly deploysAfter?: Revision;
   readonly origin: Origin;
   readonly modRevision: Revision;
 }
@@ -27,6 +29,8 @@ export interface OngoingAlert {
   readonly key: string;
   readonly code: string;
   readonly title: string;
+  /** The full id of a commit that has failed. Another commit is a new alert with the same key. */
+  readonly commit?: string;
 }
 
 export interface AlertEvent extends OngoingAlert {
@@ -34,7 +38,10 @@ export interface AlertEvent extends OngoingAlert {
   readonly id: string;
   readonly state: 'began' | 'ended';
   readonly why: string;
-  /** The commands to run if the machine is lost for good, or after the rollback of an OS update. */
+  /**
+   * The commands to run if the machine is lost for good, or after the rollback of an OS update.
+   * For a commit, the command that shows its log.
+   */
   readonly recovery?: readonly string[];
   /** When the problem began or ended, in ms since the epoch. */
   readonly at: number;
@@ -47,6 +54,8 @@ export interface AlertState {
   readonly unsent: readonly AlertEvent[];
   /** The number of older alerts that were dropped because `unsent` was full. */
   readonly dropped: number;
+  /** The last revision of each project that was announced as deployed. */
+  readonly announced?: readonly { readonly project: string; readonly number: number }[];
   /** The error of the last delivery, and since when deliveries fail, in ms since the epoch. */
   readonly failure?: { readonly why: string; readonly since: number } | undefined;
   readonly modRevision: Revision;

@@ -19,6 +19,7 @@ export const alertSettingsPatch = strictObject(
     heartbeat: Type.Optional(nullableString('A URL. null removes it.')),
     format: Type.Optional(enumOf(notifyFormats)),
     afterMs: Type.Optional(uint({ maximum: maxNotifyAfterMs })),
+    deploys: Type.Optional(Type.Boolean({ description: 'Announces each successful deploy.' })),
     testFirst: Type.Optional(
       Type.Boolean({ description: 'Sends a test message, and stores nothing if that fails.' }),
     ),
@@ -34,12 +35,14 @@ export const alertSettingsResponse = Type.Object({
     hasHeartbeat: Type.Boolean(),
     format: enumOf(notifyFormats),
     afterMs: uint(),
+    deploys: Type.Optional(Type.Literal(true, { description: 'Successful deploys are announced.' })),
     origin,
   }),
   open: objectList('The problems that have begun and not ended.', {
     key: Type.String(),
     code: Type.String(),
     title: Type.String(),
+    commit: optionalString('The full id of a commit that has failed.'),
   }),
   unsent: uint({ description: 'The number of changes that are not delivered yet.' }),
   failure: nullable(Type.Object({ why: Type.String(), since: Type.Number() })),

@@ -9,10 +9,11 @@ export const { encode: encodeNotify, parse: parseNotify } = singletonCodec<Notif
   hasHeartbeat: field.flag,
   format: field.oneOf(notifyFormats),
   afterMs: field.count,
+  deploysAfter: field.optional(field.count),
   origin: field.origin,
 });
 
-const problemFields = { key: field.text, code: field.text, title: field.text };
+const problemFields = { key: field.text, code: field.text, title: field.text, commit: field.optional(field.text) };
 
 export const { encode: encodeNotified, parse: parseNotified } = singletonCodec<AlertState>({
   open: field.objects(problemFields),
@@ -25,5 +26,6 @@ export const { encode: encodeNotified, parse: parseNotified } = singletonCodec<A
     at: field.amount,
   }),
   dropped: field.count,
+  announced: field.optional(field.objects({ project: field.text, number: field.count })),
   failure: field.optional(field.object({ why: field.text, since: field.amount })),
 });

@@ -16,7 +16,7 @@ import type { CommandContext } from '@muster/cli-base/connection/context';
 import { textFormatOption } from '@muster/cli-base/output/print-data';
 import { formatLocalDateTime } from '@muster/cli-base/output/time-text';
 
-interface SetOptions extends Pick<AlertSettingsPatch, 'webhook' | 'unit' | 'format'> {
+interface SetOptions extends Pick<AlertSettingsPatch, 'webhook' | 'unit' | 'format' | 'deploys'> {
   readonly heartbeat?: string | false;
   readonly after?: number;
   readonly test?: true;
@@ -36,6 +36,8 @@ export function defineNotifyVerb(notify: Command, context: CommandContext): void
     .option('--no-heartbeat', 'remove the heartbeat')
     .addOption(new Option('--format <format>', 'of the messages').choices(notifyFormats))
     .option('--after <time>', 'how long a problem must last (initially: 1min)', parseAfter)
+    .option('--deploys', 'also announce each successful deploy')
+    .option('--no-deploys', 'stop announcing deploys')
     .option('--test', 'send a test message first, and change nothing if that fails')
     .addOption(textFormatOption())
     .action(async (options: SetOptions) =>
@@ -68,7 +70,7 @@ function parseAfter(text: string): number {
 }
 
 async function requestOf(options: SetOptions): Promise<AlertSettingsPatch> {
-  const { webhook, unit, heartbeat, format, after } = options;
+  const { webhook, unit, heartbeat, format, after, deploys } = options;
   if (webhook === '-' && heartbeat === '-' && !process.stdin.isTTY)
     throw new UsageError('only one URL can come from standard input: set one after the other');
   return {
@@ -79,6 +81,7 @@ async function requestOf(options: SetOptions): Promise<AlertSettingsPatch> {
     }),
     ...(format !== undefined && { format }),
     ...(after !== undefined && { afterMs: after }),
+    ...(deploys !== undefined && { deploys }),
     ...(options.test && { testFirst: true }),
   };
 }
@@ -99,6 +102,7 @@ function linesOf({ settings, open, unsent, failure }: AlertSettingsBody): string
   return [
     `Messages:  ${target === null ? 'none' : messages}`,
     `Heartbeat: ${hasHeartbeat ? 'each minute' : 'none'}`,
+    ...(settings.deploys ? ['Deploys:   announced'] : []),
     ...(unsent === 0 ? [] : [`Unsent:    ${unsent}`]),
     ...(failure === null
       ? []
