@@ -15,6 +15,7 @@ import { isRestorePending, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ServerStatusCache } from '@muster/servers';
 import type { Metrics } from '@muster/telemetry';
 import { absentMachineProblems, isBeingReplaced } from './absent-machines.ts';
+import { commitSubjectOf, isCoveredByCommit, readCommitFacts } from './failed-commits.ts';
 import { MajorityAlerts } from './majority-alerts.ts';
 import type { AlertingServer } from './majority-alerts.ts';
 import { emptyAlertState } from './plan-changes.ts';
@@ -141,8 +142,16 @@ async function observeProblems(
     rebootsAsPlanned(snapshot, machine) ||
     (code === 'machine-absent' && isBeingReplaced(snapshot, machine, clock.now())) ||
     (code !== 'packages-stopped' && isRecoveringFromUpdate(snapshot, machine, clock.now()));
+  const commits = readCommitFacts(snapshot, explainer, clock.now());
+  const subjects = new Map(
+    groupProblemsBySubject(problems, names, isExcused, (problem) =>
+      commits.some((facts) => isCoveredByCommit(problem, facts)),
+    ),
+  );
+  for (const subject of commits.map(commitSubjectOf))
+    if (subject !== null) subjects.set(subject.key, subject);
   return {
-    subjects: groupProblemsBySubject(problems, names, isExcused),
+    subjects,
     isPartial: isRestorePending(snapshot.restore) || (servers.isManaged && seen === null),
   };
 }

@@ -138,11 +138,15 @@ export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
     else open.delete(problem.key);
   };
   for (const subject of observation.subjects.values()) {
-    const { key, code, title, commit, isExcused, isFinal = false, why, recovery } = subject;
-    const isDue = !isExcused && (isFinal || (times.get(key)?.heldMs ?? 0) >= afterMs);
+    const { key, code, title, commit, isExcused, why, recovery } = subject;
+    const isDue = !isExcused && (times.get(key)?.heldMs ?? 0) >= (subject.afterMs ?? afterMs);
     const hasRoom = open.has(key) || open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
     if (isDue && hasRoom && isNews(subject, open.get(key), times.get(key)))
-      add('began', { key, code, title, ...(commit && { commit }) }, { why, ...(recovery && { recovery }) });
+      add(
+        'began',
+        { key, code, title, ...(commit && { commit }) },
+        { why, ...(recovery && { recovery }) },
+      );
   }
   for (const problem of record.open)
     if ((times.get(problem.key)?.goneMs ?? 0) >= endAfterMs) add('ended', problem, { why: '' });

@@ -2,7 +2,7 @@ import { templateOf } from '@muster/core';
 import type { clusterProblemsOf, OngoingAlert } from '@muster/core';
 import type { ServerSurvey } from '@muster/core/recovery';
 
-type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];
+export type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];
 
 /** The subject of an alert: a machine, a template or anything else that has a problem. */
 export interface AlertSubject extends OngoingAlert {
@@ -10,8 +10,8 @@ export interface AlertSubject extends OngoingAlert {
   readonly recovery?: readonly string[];
   /** True if the problem is expected, as while its machines reboot. The alert neither begins nor ends. */
   readonly isExcused: boolean;
-  /** True if the problem does not pass by itself, so that its alert need not wait. */
-  readonly isFinal?: boolean;
+  /** Replaces the setting of how long a problem must last, for one that does not pass by itself. */
+  readonly afterMs?: number;
   /** The units that wait for a lost machine. */
   readonly blockedUnits: readonly string[];
 }
@@ -28,11 +28,13 @@ const maxCommands = 8;
  * Merges problems about the same thing into one subject, which gets the texts of the first that is
  * no consequence.
  * @param names - validated host names, by machine id
+ * @param isCovered - whether another alert takes the place of the problem's own
  */
 export function groupProblemsBySubject(
   problems: readonly ClusterProblem[],
   names: ReadonlyMap<string, string>,
   isExcused: (machine: string, code: string) => boolean,
+  isCovered: (problem: ClusterProblem) => boolean = () => false,
 ): ReadonlyMap<string, AlertSubject> {
   const named = (text: string): string =>
     text.replaceAll(/\b[\da-f]{32}\b/g, (id) => names.get(id) ?? id);
@@ -57,6 +59,7 @@ export function groupProblemsBySubject(
       why: named(problem.why).slice(0, maxLength.why),
       ...(recovery.length > 0 && { recovery }),
       isExcused:
+        isCovered(problem) ||
         (code === 'files-few-copies' && problem.partOf !== undefined) ||
         (machines.length > 0 && machines.every((machine) => isExcused(machine, code))),
       blockedUnits: code === 'machine-absent' ? units : [],

@@ -26,6 +26,8 @@ export {
   markDirtyIfSourcesChanged,
   notIgnoredByGit,
   readCheckedOutCommit,
+  resolveCommit,
+  commitContains,
 } from './directory/read-commit.ts';
 export { inspectUnitDirectories, readUnitDirectories } from './directory/read-directory.ts';
 export type { DirectoryUnit } from './directory/read-directory.ts';

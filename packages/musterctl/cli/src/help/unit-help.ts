@@ -166,6 +166,14 @@ export const projectHelp = {
       ['rollout retry web@', 'retries the rolling update of a template'],
     ],
   },
+  'rollout wait': {
+    details:
+      "It exits with 0 once the commit is deployed, and with 1 if it is refused, fails, is held by an undo or is not on the followed branch. If a later commit contains it, that one's result counts. It waits 30 minutes, or as long as --timeout says. A reader may use it.",
+    examples: [
+      ['rollout wait shop', 'after a push: waits for the commit that is checked out'],
+      ['rollout wait --timeout 5m shop 3f9a2c1', 'waits for that commit, for five minutes'],
+    ],
+  },
   limits: { examples: [['limits', 'lists the quotas of projects, and their use']] },
   'limits list': {
     details:

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { writeFiles } from '../testing/write-files.ts';
-import { readCheckedOutCommit } from './read-commit.ts';
+import { commitContains, readCheckedOutCommit, resolveCommit } from './read-commit.ts';
 
 let root: string;
 beforeEach(() => {
@@ -41,4 +41,21 @@ test.each([
   writeFiles(root, { [file]: 'changed' });
   const id = `${git('rev-parse', 'HEAD').slice(0, 7)}${suffix}`;
   expect(await read()).toEqual({ id, subject: 'web: more memory' });
+});
+
+test('a shallow clone fetches a newer head to see whether it contains a commit', async () => {
+  const commit = (...flags: string[]): string => {
+    git('commit', '-q', '--allow-empty', '-m', `change ${flags.join()}`, ...flags);
+    return git('rev-parse', 'HEAD').trim();
+  };
+  git('init', '-q');
+  const [older, own] = [commit(), commit()];
+  const clone = path.join(root, 'clone');
+  git('clone', '-q', '--depth=1', `file://${root}`, clone);
+  expect(await resolveCommit(clone, 'HEAD')).toBe(own);
+  expect(await commitContains(clone, commit(), own)).toBe(true);
+
+  git('reset', '-q', '--hard', older);
+  expect(await commitContains(clone, commit('--no-verify'), own)).toBe(false);
+  expect(await commitContains(clone, 'f'.repeat(40), own)).toBeNull();
 });

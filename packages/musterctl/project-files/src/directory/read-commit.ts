@@ -15,6 +15,7 @@ const dirtyMark = '-dirty';
 const gitLimitMs = 5_000;
 /** A listing that decides which files are sent gets more time than one that only adds a remark. */
 const listingLimitMs = 300_000;
+const fetchLimitMs = 30_000;
 const maxSubjectLength = 200;
 
 /**
@@ -40,6 +41,29 @@ export async function readCheckedOutCommit(paths: readonly string[]): Promise<Gi
       .replace(/[\p{Cc}\p{Surrogate}]/gu, ' ')
       .trim(),
   };
+}
+
+/** Returns the full id for a name such as `HEAD`. Null if there is no git or no such commit. */
+export async function resolveCommit(directory: string, name: string): Promise<string | null> {
+  const words = ['rev-parse', '--verify', '--quiet', '--end-of-options', `${name}^{commit}`];
+  return (await git(directory, words))?.trim() ?? null;
+}
+
+/**
+ * Whether `head` is or descends from `commit`. A head that the repository lacks is fetched from
+ * `origin`, which changes no branch. Null if git cannot tell.
+ */
+export async function commitContains(
+  directory: string,
+  head: string,
+  commit: string,
+): Promise<boolean | null> {
+  if ((await resolveCommit(directory, head)) === null) {
+    const flags = ['--quiet', '--no-tags', '--no-write-fetch-head', '--no-recurse-submodules'];
+    await git(directory, ['fetch', ...flags, '--', 'origin', head], fetchLimitMs);
+  }
+  const missing = await git(directory, ['rev-list', '-1', commit, `^${head}`, '--']);
+  return missing === null ? null : missing === '';
 }
 
 /**
@@ -119,6 +143,7 @@ function git(cwd: string, args: readonly string[], timeout = gitLimitMs): Promis
     GIT_DIR: undefined,
     GIT_WORK_TREE: undefined,
     GIT_INDEX_FILE: undefined,
+    GIT_TERMINAL_PROMPT: '0',
   };
   const words = ['-C', cwd, '--no-optional-locks', '--literal-pathspecs', ...args];
   const options = { env, timeout, maxBuffer: 64 * 1024 * 1024 };

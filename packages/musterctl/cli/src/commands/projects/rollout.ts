@@ -38,7 +38,7 @@ interface ShowOptions extends OutputOptions {
 
 export function defineRolloutVerb(rollout: Command, context: CommandContext): void {
   const { terminal, printResult } = context;
-  rollout.description('show, roll back or retry deployments');
+  rollout.description('show, wait for, roll back or retry deployments');
   rollout
     .command('show', { isDefault: true })
     .description('show the progress of all rollouts, or the units of one')
@@ -82,17 +82,40 @@ export function defineRolloutVerb(rollout: Command, context: CommandContext): vo
     .option('--no-block', 'do not wait for the rollout')
     .addOption(textFormatOption())
     .action((name: string | undefined, options: RetryOptions & ShowOptions) =>
-      name === undefined ? showRetry(context, options) : retryRollout(context, name, options),
+      name === undefined
+        ? showProjectNamed('retry', context, options)
+        : retryRollout(context, name, options),
     );
+  defineWait(rollout.command('wait'), context);
 }
 
-/** Treats `rollout retry` without a name as `rollout show retry`, if such a project exists. */
-async function showRetry(context: CommandContext, options: ShowOptions): Promise<void> {
+function defineWait(wait: Command, context: CommandContext): void {
+  wait
+    .description('wait until a commit of a followed branch is deployed')
+    .argument('[name]', 'name of a project', parseProjectName)
+    .argument('[commit]', 'default: HEAD of the working directory')
+    .usage('[options] <name> [commit]')
+    .addOption(new Option('-l, --full').hideHelp())
+    .addOption(textFormatOption())
+    .action(async (project: string | undefined, commit: string | undefined, _, self: Command) => {
+      const options: ShowOptions & Pick<WaitOptions, 'timeout'> = self.optsWithGlobals();
+      if (project === undefined) return showProjectNamed('wait', context, options);
+      const { waitForCommit } = await import('@muster/deploy/projects/wait-for-commit');
+      await waitForCommit(context, { project, commit: commit ?? 'HEAD', timeout: options.timeout });
+    });
+}
+
+/** Treats `rollout VERB` without a name as `rollout show VERB`, if such a project exists. */
+async function showProjectNamed(
+  verb: string,
+  context: CommandContext,
+  options: ShowOptions,
+): Promise<void> {
   const client = context.connect();
   const { projects } = await client.projects();
-  if (!projects.some(({ project }) => project === 'retry'))
+  if (!projects.some(({ project }) => project === verb))
     throw new UsageError("missing required argument 'name'");
-  await showRollout(context, 'retry', options);
+  await showRollout(context, verb, options);
   assertFreshResponse(context);
 }
 

@@ -1,0 +1,60 @@
+import type { AttemptBody, ProjectsBody, TimersBody } from '@muster/protocol';
+import { judgeCommit } from './commit-verdict.ts';
+import type { CommitEvidence, ProjectSummary } from './commit-verdict.ts';
+import { CommitObserver } from './wait-for-commit.ts';
+
+const [own, other] = ['a'.repeat(40), 'b'.repeat(40)];
+const attemptOf = (more: Partial<AttemptBody>) =>
+  ({ project: 'shop', unit: 'sync.service', commit: own, number: 4, ...more }) as AttemptBody;
+const summaryOf = (more: object) =>
+  ({ project: 'shop', number: 4, restores: null, state: 'done', ...more }) as ProjectSummary;
+const head = { commit: other };
+
+test.each<[string, string, Partial<AttemptBody>, object, Partial<CommitEvidence>]>([
+  ['deployed', 'it is rolled out', {}, {}, {}],
+  ['pending', 'it is built again', { phase: 'building', lastFailure: 'build' }, {}, {}],
+  ['failed', 'it is refused', { phase: 'refused', reason: 'plan' }, {}, {}],
+  ['failed', 'an undo holds it', { phase: 'held', reason: 'before-undo' }, {}, {}],
+  ['stuck', 'its rollout is stuck', { phase: 'failed', reason: 'rollout' }, {}, {}],
+  ['failed', 'an apply has replaced it', {}, { number: 5 }, {}],
+  ['pending', 'an undo to it is under way', {}, { number: 6, restores: 4, state: 'rolling' }, {}],
+  ['pending', 'no sync has asked yet', head, {}, { isContained: false }],
+  ['failed', 'it is on another branch', head, {}, { isContained: false, hasSyncedSince: true }],
+  ['failed', 'nothing says that the head has it', head, {}, { hasSyncedSince: true }],
+  ['failed', 'a force-push has removed it', head, {}, { isContained: false, wasSeen: true }],
+  ['deployed', 'a head with it is deployed', head, {}, { isContained: true }],
+  ['deployed', 'the head after it is deployed', head, {}, { wasSeen: true }],
+  ['failed', 'a head with it has failed', { ...head, phase: 'failed' }, {}, { isContained: true }],
+  ['failed', 'syncs have stopped', head, { follows: { stopped: { why: 'no timer' } } }, {}],
+])('a commit is %s if %s', (result, _, attempt, summary, more) => {
+  const evidence = {
+    commit: own.slice(0, 7),
+    attempt: attemptOf({ phase: 'deployed', ...attempt }),
+    summary: summaryOf(summary),
+    ...{ isContained: null, wasSeen: false, hasSyncedSince: false, ...more },
+  };
+  expect(judgeCommit(evidence).result).toBe(result);
+});
+
+test('only a run that began after the wait, and has reached git, counts as a later sync', async () => {
+  let run = {};
+  const attempt = attemptOf({ phase: 'deployed', runRevision: 5 });
+  const client = {
+    timers: async () => ({ timers: [{ activates: 'sync.service', run }] }) as TimersBody,
+    projects: async (): Promise<ProjectsBody> => ({
+      revision: 9,
+      projects: [summaryOf({ attempt })],
+    }),
+  };
+  const observer = new CommitObserver(client, 'shop', own);
+  const seen = [];
+  for (run of [
+    { at: 1, result: 'success' },
+    { at: 2, result: 'success' },
+    { at: 3, result: 'running' },
+    { at: 3, result: 'exit-code', failure: '1/FAILURE' },
+    { at: 4, result: 'success' },
+  ])
+    seen.push((await observer.poll()).evidence.hasSyncedSince);
+  expect(seen).toEqual([false, false, false, false, true]);
+});
