@@ -31,7 +31,10 @@ test.each<[string, string, Partial<AttemptBody>, object, Partial<CommitEvidence>
     commit: own.slice(0, 7),
     attempt: attemptOf({ phase: 'deployed', ...attempt }),
     summary: summaryOf(summary),
-    ...{ isContained: null, wasSeen: false, hasSyncedSince: false, ...more },
+    isContained: null,
+    wasSeen: false,
+    hasSyncedSince: false,
+    ...more,
   };
   expect(judgeCommit(evidence).result).toBe(result);
 });
@@ -40,7 +43,7 @@ test('only a run that began after the wait, and has reached git, counts as a lat
   let run = {};
   const attempt = attemptOf({ phase: 'deployed', runRevision: 5 });
   const client = {
-    timers: async () => ({ timers: [{ activates: 'sync.service', run }] }) as TimersBody,
+    timers: async () => ({ timers: [{ activates: 'sync.service', run }] }) as unknown as TimersBody,
     projects: async (): Promise<ProjectsBody> => ({
       revision: 9,
       projects: [summaryOf({ attempt })],
