@@ -70,8 +70,9 @@ export function commitSubjectOf({ attempt, rollout }: CommitFacts): AlertSubject
       : null;
 
   const isOfRollout = failure === 'rollout' || failure === 'rolled-back';
-  // A rollout that only waits, as for a machine, gets the usual time to go on.
-  const mayGoOn = failure === 'rollout' && rollout?.stuckAt?.code !== 'failed';
+  // A fetch that fails, and a rollout that only waits, get the usual time to go on by themselves.
+  const mayGoOn =
+    failure === 'fetch' || (failure === 'rollout' && rollout?.stuckAt?.code !== 'failed');
   return {
     ...common,
     commit,
