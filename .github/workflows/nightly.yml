@@ -105,6 +105,7 @@ jobs:
             projects,
             files,
             restores,
+            data,
             routes,
             blue-green,
             rollouts,

@@ -112,7 +112,7 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'instances-missing':
     'A project has fewer instances than its directory wants, because some were destroyed by hand. Stopped instances and jobs are not reported.',
   'data-restore-unfinished':
-    '`musterctl data restore` has stopped units and has not started them again, or it waits for something. `musterctl data status` has the details.',
+    '`musterctl data restore` has stopped units and has not started them again, or it waits for something. The title names the services that are down, and the remedy has [the way back](../storage.md#the-way-back).',
   'data-backup-downtime': '`BackupStop=yes` has kept a service down for more than two minutes.',
   'data-backup-damaged':
     'The repository of a unit with `Backup=` is [damaged or has vanished](../../guides/backup.md#verification-and-repair).',
@@ -127,7 +127,7 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'data-copy-newer':
     'A machine has returned with data that are newer than those which its unit was given elsewhere. You can [go back to that copy, or remove it](../../guides/storage.md#copies-of-the-data). The problem ends after a day.',
   'move-unfinished':
-    'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units and has not started them again, or it waits for something.',
+    'A [move with data](../../guides/storage.md#move-a-unit-with-its-data) has stopped units and has not started them again, or it waits for something. The title names the services that are down.',
   'credential-rolled-back':
     'A unit failed with the new value of a secret, so the [previous value](../../guides/secrets.md#rotate-a-secret) is back in use.',
   'rebalance-failed': 'The last rebalance failed.',

@@ -289,7 +289,10 @@ function stepsToBackup(snapshot: ClusterSnapshot, unit: string, now: number): Wa
   }
 
   const chosen = found.kind === 'known' ? found : found.newer;
-  if (chosen === null) return [];
+  if (chosen === null) {
+    const text = 'No snapshot is from this cluster. To choose one for "data restore --snapshot"';
+    return [{ code: 'restore', command: `musterctl data list ${unit}`, price: unknownLoss, text }];
+  }
   const { newer } = found;
   const notes = [
     restorePriceText(chosen.at),

@@ -1,5 +1,5 @@
 import { currentFactsOf } from '../data/directories.ts';
-import { wayBackLine, wayBackOf } from '../data/way-back.ts';
+import { advisedSteps, wayBackLine, wayBackOf } from '../data/way-back.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { crashCodes, unitCodes } from './consequences.ts';
 import { failedRestoreAdvice } from './data-operation-problems.ts';
@@ -32,7 +32,9 @@ export function withRestoreAdvice(
     // These cases have their own advice too.
     .filter((unit) => (snapshot.dataOperations.get(unit)?.phase ?? 'over') === 'over')
     .filter((unit) => failedRestoreAdvice(snapshot, unit, now) === null)
-    .flatMap((unit) => wayBackOf(snapshot, unit, now));
+    .flatMap((unit) => advisedSteps(wayBackOf(snapshot, unit, now)))
+    // A restore that the unit has survived, or that is long ago, is not the cause.
+    .filter(({ code }) => code !== 'undo');
   if (steps.length === 0) return problem;
   const remedy = [
     problem.remedy ?? 'Correct the cause that its log shows.',

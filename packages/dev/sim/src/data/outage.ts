@@ -38,11 +38,21 @@ export class Outage {
     await rig.pass(2_000);
 
     await this.#operate();
-    await this.#loseMachine();
+    const { kind, phase = 'over', to } = (await rig.operation()) ?? {};
+    const victim = await this.#loseMachine();
     const second = random.weighted({ none: 2, 'at once': 2, 'during the command': 3 });
     if (second === 'at once') {
       await rig.pass(random.spread(100, 30_000));
       await this.#secondFault();
+    } else if (
+      kind === 'move' &&
+      victim.machine.id === to &&
+      ['stopped', 'switching'].includes(phase)
+    ) {
+      await this.#awaitEnd();
+      await rig.pass(5_000);
+      if (await this.#isOver()) rig.count(`a move leaves its lost target: ${phase}`);
+      else rig.report('N5', 'the target is lost before the launch, and the move does not go back');
     }
     await this.#followAdvice(second === 'during the command');
     if (rig.violation === null) await this.#bringAllBack();
@@ -104,7 +114,7 @@ export class Outage {
   }
 
   /** Prefers the machine that the database is on, or on its way to. */
-  async #loseMachine(): Promise<void> {
+  async #loseMachine(): Promise<DataMachine> {
     const rig = this.#rig;
     const { random, machines } = rig.world;
     const { pins, dataOperations } = await rig.snapshot();
@@ -118,6 +128,7 @@ export class Outage {
     this.#faults += 1;
     rig.trace.say(victim.machine.id, 'is lost');
     await rig.stop(victim, 'power');
+    return victim;
   }
 
   /** A lost machine may also come back at the wrong moment, and be lost again or replace another. */
