@@ -186,7 +186,8 @@ function planRestore(
   // The units may have run on the machine that the earlier operation has lost.
   const inherited = inheritedState(state, stored);
   const left = state.original?.machine === to ? undefined : state.original;
-  return { ...state, ...inherited, original: inherited.original ?? left };
+  const original = stored.isUndo ? (left ?? inherited.original) : (inherited.original ?? left);
+  return { ...state, ...inherited, original };
 }
 
 /**

@@ -152,6 +152,7 @@ function storeReturn(
   assertLeaderReaches(snapshot, { ...state, from: original.machine });
 
   const stored = snapshot.dataOperations.get(unit);
+  const pin = snapshot.pins.get(unit)?.machine;
   const hasStoppedUnits = resumed !== undefined && !['copying', 'over'].includes(resumed.phase);
   return storeOperation(writer, {
     ...state,
@@ -160,6 +161,7 @@ function storeReturn(
     paths: wish.paths ?? plan.directories,
     original,
     isUndo: true,
+    formerMachine: pin === original.machine ? resumed?.formerMachine : pin,
     previous: previousRestore(stored),
     origin: writer.origin,
     requestedAt: snapshot.revision,

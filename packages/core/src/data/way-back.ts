@@ -138,13 +138,13 @@ function repeatStep({ machines }: ClusterSnapshot, operation: DataOperation): Wa
 
 /** Returns the way to the data that a return to older data was leaving when it lost their machine. */
 function stepsToKeepData(snapshot: ClusterSnapshot, operation: DataOperation): WayBackStep[] {
-  const { unit, to, units, launched, loaded, isUndo } = operation;
-  const home = snapshot.machines.get(to);
-  const hasLeft = units.some((name) => (snapshot.pins.get(name)?.machine ?? to) !== to);
+  const { unit, to, units, launched, loaded, isUndo, formerMachine: former = to } = operation;
+  const home = snapshot.machines.get(former);
+  const hasLeft = units.some((name) => (snapshot.pins.get(name)?.machine ?? former) !== former);
   if (!isUndo || home === undefined) return [];
 
   if (hasLeft) {
-    const copy = usableCopies(snapshot, unit).find((each) => isSetAsideOn(to, operation, each));
+    const copy = usableCopies(snapshot, unit).find((each) => isSetAsideOn(former, operation, each));
     if (copy === undefined) return [];
     const hasRun = operation.wayBack === 'done';
     const cost = hasRun
@@ -153,7 +153,7 @@ function stepsToKeepData(snapshot: ClusterSnapshot, operation: DataOperation): W
     const text = `${home.hostname} has the data that the unit was leaving. Keeping them ${cost}`;
     return [{ ...copyStep(copy, null), price: hasRun ? unknownLoss : noLoss, text }];
   }
-  if (!hasIntactData(snapshot, to, units)) return [];
+  if (!hasIntactData(snapshot, former, units)) return [];
 
   const commands = [
     `musterctl data cancel --force ${unit}`,

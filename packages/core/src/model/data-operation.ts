@@ -87,6 +87,8 @@ export interface DataOperationState {
   readonly wayBack?: 'begun' | 'done' | undefined;
   /** The operation is `musterctl data undo` or `data use-copy`, and only returns to `original`. */
   readonly isUndo?: true | undefined;
+  /** The machine that the units had before such a return. `to` is another one if it was down. */
+  readonly formerMachine?: string | undefined;
   /** The units have not come up, and stay launched with the data that the operation has given them. */
   readonly hasStartFailed?: true | undefined;
   /** The operation ends as soon as the units are launched. */

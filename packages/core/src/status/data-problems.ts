@@ -1,6 +1,7 @@
 import { backupSecretIn, dataRestoreHelperPrefix, unitsWithBackup } from '../data/backup-job.ts';
 import { backupUnitsOf } from '../data/backup-names.ts';
 import { currentFileOf } from '../data/directories.ts';
+import { latestDataOperationOf } from '../data/undo-rules.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { diskImageOf, unreservedImageBytes } from '../options/disk-max.ts';
 import { formatBytes } from '../text/quantities.ts';
@@ -37,11 +38,14 @@ function whyOverdue(
     if (project !== undefined && project.done.at(-1) !== project.revision) return null;
     return [`${timer} does not exist.`, `Apply a project that lists ${unit}, with --reset.`];
   }
-  if (stored.desiredState !== 'launched')
+  if (stored.desiredState !== 'launched') {
+    // An unfinished operation starts it at its end, and is a problem of its own.
+    if ((latestDataOperationOf(snapshot, unit)?.phase ?? 'over') !== 'over') return null;
     return [
       `${timer} is stopped.`,
       `Unless a move or restore is unfinished: musterctl start ${timer}`,
     ];
+  }
   const { run, lastSuccess } = mergeTimerHistory(snapshot, timer, now) ?? {};
   if (run?.result === 'running' && now - run.at > overdueMs)
     return [`${job} has run for more than 6 hours.`, `See why: musterctl logs ${job}`];

@@ -31,6 +31,7 @@ const fields: field.FieldReaderTable<PreviousRestore> = {
   stopRevision: field.optional(field.count),
   wayBack: field.optional(field.oneOf(['begun', 'done'])),
   isUndo: field.trueOrAbsent,
+  formerMachine: field.optional(field.text),
   hasStartFailed: field.trueOrAbsent,
   skipsStartCheck: field.trueOrAbsent,
   attempts: field.count,
