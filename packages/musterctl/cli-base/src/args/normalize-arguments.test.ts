@@ -164,6 +164,10 @@ describe('normalizing the command line', () => {
     expect(['t', 'to', 'n'].map((word) => read(word))).toEqual(['token', 'token', 'names']);
   });
 
+  test('--json goes to the default command of a verb', () => {
+    expect(read('servers --json')).toBe('servers --output=json');
+  });
+
   test('routes takes no shortened form from rollout', () => {
     expect(['ro', 'rou'].map((word) => read(word))).toEqual(['rollout', 'routes']);
   });
@@ -179,6 +183,7 @@ describe('normalizing the command line', () => {
     ['show web', 'there is no "show"; use: musterctl status NAME'],
     ['disable web', 'there is no "disable"; use: musterctl stop UNIT'],
     ['ssh --json web ls', '"musterctl ssh" has no JSON output'],
+    ['token --json', '"musterctl token" needs a command for JSON output: create or list'],
     ['--json', '"musterctl" has no JSON output'],
     ['rollout restart web', 'use: musterctl restart --rolling'],
     ['list-units --full=perhaps', '--full must be true or false, not "perhaps"'],

@@ -115,9 +115,15 @@ function verbFirst(program: Command, argv: readonly string[], programName: Progr
 
 /** @param command - null for an unknown verb, which commander reports */
 function assertPrintsJson(command: Command | null, typed: string): void {
-  if (command === null || (command.parent !== null && optionsByFlag(command).has('--output')))
-    return;
-  throw new UsageError(`"${typed}" has no JSON output`);
+  if (command === null) return;
+  const printsJson = (verb: Command): boolean => optionsByFlag(verb).has('--output');
+  if (command.parent === null || !printsJson(command))
+    throw new UsageError(`"${typed}" has no JSON output`);
+  // commander has no public way to ask for the default subcommand.
+  const hasDefault = typeof Reflect.get(command, '_defaultCommandName') === 'string';
+  if (hasDefault || command.options.some(({ long }) => long === '--output')) return;
+  const verbs = command.commands.filter(printsJson).map((verb) => verb.name());
+  throw new UsageError(`"${typed}" needs a command for JSON output: ${verbs.join(' or ')}`);
 }
 
 /**
