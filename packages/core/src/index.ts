@@ -639,7 +639,7 @@ export { stalledRolloutMs } from './status/rollout-problems.ts';
 export { stalledStartMs } from './status/service-problems.ts';
 export { currentBackupFaults, stoppedForBackup } from './status/data-backup-problems.ts';
 export { describeFollowedSource } from './status/follow-phrase.ts';
-export { mergeTimerHistory } from './unit-facts/timer-history.ts';
+export { mergeTimerHistory, wasStoppedSince } from './unit-facts/timer-history.ts';
 export { hostsFileLines } from './names/hosts-lines.ts';
 export { buildHostNameTable } from './names/name-table.ts';
 

@@ -99,6 +99,29 @@ test('without Persistent= there is one write in a minute, and at rest none', asy
   expect([stored()?.last, (await pass()).wakeAt, etcd.writes]).toEqual([3, null, 2]);
 });
 
+test('a failure that a stop has cleared is stored at once, and only once', async () => {
+  const { cluster, etcd, lead, snapshot, stored } = scene();
+  const job = 'job.service';
+  cluster.file(job, '[Service]\nType=oneshot\nExecStart=/bin/false\n');
+  const controller = lead();
+  const passAfter = (stops: number) => {
+    const units = new Map(snapshot().units);
+    const unit = units.get(job);
+    if (unit) units.set(job, { ...unit, desiredState: 'loaded', restarts: stops });
+    return controller.write(controller.decide({ ...snapshot(), units }, new Set([name])));
+  };
+  const run = (at: number) =>
+    cluster.state(name, 'm1', 'active', { timer: { ...fired(at, 'timeout'), stamp: undefined } });
+  for (const at of [1, 2]) {
+    run(at);
+    await passAfter(0);
+  }
+  expect(stored()?.run?.at).toBe(1);
+  await passAfter(1);
+  await passAfter(1);
+  expect([stored()?.run, etcd.writes]).toMatchObject([{ at: 2, restarts: 0 }, 2]);
+});
+
 test('neither an older stamp, a wrong clock nor a reset changes the record', async () => {
   const { clock, report, stored } = scene();
   await report(fired(5, 'timeout'));

@@ -1,4 +1,12 @@
-import { isActive, maxTimerSkewMs, sameTimer, mergeTimerHistory, warnOnce } from '@muster/core';
+import {
+  isActive,
+  maxTimerSkewMs,
+  sameTimer,
+  mergeTimerHistory,
+  unitFactsIn,
+  warnOnce,
+  wasStoppedSince,
+} from '@muster/core';
 import type {
   Clock,
   ClusterSnapshot,
@@ -66,7 +74,10 @@ export class TimerController {
       const expect = stored?.modRevision ?? 0;
       const attempt = this.#attempts.get(unit);
       const state = snapshot.states.get(unit)?.get(record?.run?.machine ?? '');
-      const mayRest = isActive(state) && state?.timer?.stamp === undefined;
+      const mayRest =
+        isActive(state) &&
+        state?.timer?.stamp === undefined &&
+        !isLastRunStopped(snapshot, unit, record);
       const pauseMs = Math.max(mayRest ? restMs : 0, attempt?.expect === expect ? retryMs : 0);
       const dueAt = (attempt?.at ?? -Infinity) + pauseMs;
       if (dueAt <= now) writes.push({ unit, record, expect });
@@ -98,4 +109,16 @@ export class TimerController {
       return { ...change, assign: change.assign.map((each) => ({ ...each, stamp })) };
     });
   }
+}
+
+/** Only the record tells readers that the stop came after the run, and so has cleared its failure. */
+function isLastRunStopped(
+  snapshot: ClusterSnapshot,
+  timer: string,
+  history: TimerHistory | null,
+): boolean {
+  const unit = snapshot.units.get(timer);
+  if (unit === undefined || history?.run === undefined) return false;
+  const job = unitFactsIn(snapshot, timer, unit.hash).triggered ?? '';
+  return wasStoppedSince(snapshot.units.get(job), history.run);
 }
