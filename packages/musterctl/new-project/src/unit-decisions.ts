@@ -5,6 +5,7 @@ import {
   nameOfTriggeredUnit,
   parseRequirements,
   parseUnitName,
+  quotedSettingsLine,
   reservedNameProblem,
   templateOrName,
   unitsPulledIn,
@@ -33,13 +34,13 @@ export function decideUnitStates({ units, named }: EnabledUnits): UnitDecision[]
     plain,
     running.map(({ name }) => name),
   );
-  const later = laterStarts(plain);
+  const later = laterStarts(units);
 
   return units.map((unit): UnitDecision => {
     const { name } = unit;
     if (parseUnitName(name).isTemplate) {
       const instances = plain.filter((each) => templateOrName(each.name) === name);
-      const unused = `has no instance: add one to muster.yaml, as in "${name.replace('@', '@NAME')}: launched"`;
+      const unused = `has no instance: add ${quotedSettingsLine(name, '[NAME]')} under "units:" in muster.yaml`;
       const reason = instances.length > 0 ? 'runs as its instances' : (later.get(name) ?? unused);
       return { name, state: 'template', reason };
     }
@@ -57,6 +58,7 @@ function laterStarts(units: readonly DirectoryUnit[]): Map<string, string> {
     void reasons.set(name, reason).set(templateOrName(name), reason);
   for (const unit of units) {
     const { name } = unit;
+    if (parseUnitName(name).isTemplate) continue;
     for (const by of unitsThatEnable(unit, name)) add(name, `starts only with ${by}`);
     for (const other of unitsPulledIn(unit, name)) add(other, `starts only with ${name}`);
     for (const other of handlersOf(unit, name)) add(other, `handles the result of ${name}`);

@@ -73,6 +73,12 @@ test('what a boot would start is launched, and the rest is loaded', async () => 
   expect(out).toMatch(/farewell\.service +starts only with shutdown\.target/);
 });
 
+test('of a timer template and its service, only the timer is said to need instances', async () => {
+  const { out } = await runNew({ 'sync@.service': service, 'sync@.timer': timer });
+  expect(out).toMatch(/sync@\.service +sync@\.timer starts it$/m);
+  expect(out).toMatch(/sync@\.timer +has no instance: .*"sync@\.timer: \[NAME\]"/);
+});
+
 test('a placement option leaves the units apart', async () => {
   await runNew({ 'a.service': `${service}[X-Fleet]\nMachineMetadata=disk=ssd\n` });
   expect(read('muster.yaml')).not.toMatch(/^together/m);
