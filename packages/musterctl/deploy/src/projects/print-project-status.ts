@@ -101,6 +101,8 @@ function stateText(
     return `${last ?? 'no run yet'}${next === null ? '' : `; next in ${ageText(now, next)}`}`;
   }
   if (conditions['finished'] === total) return `finished ${ageText(since, now)} ago`;
+  if (conditions['idle'] === total)
+    return total === 1 ? 'loaded, not running' : `${total} loaded, not running`;
   const others = counts
     .filter(([condition]) => condition !== 'up')
     .map(([condition, count]) => `${count} ${condition === 'idle' ? 'stopped' : condition}`);
