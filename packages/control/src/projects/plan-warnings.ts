@@ -108,7 +108,8 @@ function missingCompanionWarnings(
     const other = wanted.units.get(name) ?? snapshot.units.get(name);
     if (other === undefined || destroyed.includes(name)) return null;
     const file = tryParseUnitFile(wanted.files.get(other.hash) ?? snapshot.files.get(other.hash));
-    return file && { file, isWanted: other.desiredState !== 'inactive' };
+    const isOfSameProject = wanted.units.has(name);
+    return file && { file, isWanted: other.desiredState !== 'inactive', isOfSameProject };
   });
 }
 

@@ -115,3 +115,31 @@ test.each([
     ...companionWarnings(file, name, (unit) => (known.includes(unit) ? db : null)),
   ]).toEqual(Array(count).fill(expect.stringContaining(`without MachineOf=${required}`)));
 });
+
+test.each([
+  [
+    'web.service',
+    'OnFailure=alert.service',
+    'add MachineOf=web.service to [X-Fleet] of alert.service, or "together: yes" to muster.yaml',
+  ],
+  [
+    'web@1.service',
+    'OnFailure=alert.service',
+    'add "together: yes" to muster.yaml, or Global=yes to [X-Fleet] of alert.service',
+  ],
+  [
+    'web.service',
+    'OnFailure=alert@%n.service',
+    'add "together: yes" to muster.yaml, or Global=yes to [X-Fleet] of alert@.service and "alert@: loaded" under "units:" in muster.yaml',
+  ],
+  [
+    'web.service',
+    'OnFailure=alert.service\n[X-Fleet]\nGlobal=yes',
+    'add Global=yes to [X-Fleet] of alert.service',
+  ],
+])('in a project, %s with %j gets advice for its files', (name, lines, remedy) => {
+  const handler = { file: parseUnitFile(service), isWanted: true, isOfSameProject: true };
+  const file = parseUnitFile(`${service}[Unit]\n${lines}\n`);
+  const warnings = companionWarnings(file, name, () => handler);
+  expect(warnings.map((each) => each.split('on the same machine: ')[1])).toEqual([remedy]);
+});

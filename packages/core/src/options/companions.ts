@@ -9,6 +9,7 @@ import {
   parseUnitName,
   templateOf,
 } from '../unit-file/unit-name.ts';
+import { quotedSettingsLine } from '../projects/start-advice.ts';
 import { isNamedByMachineOf } from './machine-of.ts';
 import { readUnitListOption, unique } from './option-values.ts';
 import { dependencyWarnings, parseRequirements } from './requirements.ts';
@@ -18,6 +19,8 @@ export interface CompanionUnit {
   readonly file: UnitFile;
   /** The unit is loaded or launched, so its file is on a machine. */
   readonly isWanted: boolean;
+  /** Both units come from the files of one project, so its muster.yaml decides their states. */
+  readonly isOfSameProject?: boolean;
 }
 
 type FindUnit = (unit: string) => CompanionUnit | null;
@@ -91,13 +94,30 @@ function startedUnitWarnings(file: UnitFile, name: string, find: FindUnit): stri
     const isFollowed = unit !== null && isNamedByMachineOf(machineOf, unit);
     return !isFollowed && !isBeside(unit) && !isBeside(template);
   });
-  return firstFewSentences(missing, ({ unit, template, kind, option }) => {
-    const needed = template ?? unit;
-    // A global unit cannot have MachineOf=, so its companions have to be global as well.
-    return isGlobal || kind === 'handler'
-      ? `${option} needs ${needed} on the same machine: add Global=true to its [X-Fleet], and load it with "musterctl load ${needed}"`
-      : `${option} starts ${unit}, which has to be on the same machine: add MachineOf=${unit} to [X-Fleet], and load ${unit} as well`;
+  return firstFewSentences(missing, (companion) => {
+    const { unit, template, kind, option } = companion;
+    if (kind === 'trigger' && !isGlobal)
+      return `${option} starts ${unit}, which has to be on the same machine: add MachineOf=${unit} to [X-Fleet], and load ${unit} as well`;
+    const needed = template ?? unit ?? '';
+    const remedy =
+      find(needed)?.isOfSameProject === true
+        ? remedyInProject(companion, name, isGlobal)
+        : `add Global=true to its [X-Fleet], and load it with "musterctl load ${needed}"`;
+    return `${option} needs ${needed} on the same machine: ${remedy}`;
   });
+}
+
+function remedyInProject({ unit, template }: Companion, name: string, isGlobal: boolean): string {
+  const together = '"together: yes" to muster.yaml';
+  const everywhere =
+    template === null
+      ? `Global=yes to [X-Fleet] of ${unit}`
+      : `Global=yes to [X-Fleet] of ${template} and ${quotedSettingsLine(template, 'loaded')} under "units:" in muster.yaml`;
+  // MachineOf= can name neither a global unit nor the instances of Accept=yes.
+  if (isGlobal || unit === null) return `add ${everywhere}`;
+  // One file cannot follow several units.
+  if (template !== null || name.includes('@')) return `add ${together}, or ${everywhere}`;
+  return `add MachineOf=${name} to [X-Fleet] of ${unit}, or ${together}`;
 }
 
 /** Returns the unit that a timer, path unit or socket starts, or null for other unit types. */

@@ -86,7 +86,11 @@ test('each instance of a timer follows its own service', async () => {
 
 test.each([
   [{ ...pair, 'job.service': `${job}[X-Fleet]\nConflicts=a.service` }, 'add MachineOf=job.service'],
-  [{ ...pair, 'job.timer': `${timer}[X-Fleet]\nGlobal=yes` }, 'add Global=true'],
+  [{ ...pair, 'job.timer': `${timer}[X-Fleet]\nGlobal=yes` }, 'add Global=yes'],
+  [
+    { 'a.service': `[Unit]\nOnFailure=job.service\n${job}`, 'job.service': job },
+    'add MachineOf=a.service to [X-Fleet] of job.service, or "together: yes"',
+  ],
   [{ 'job.timer': timer }, 'add MachineOf=job.service'],
   [{ 'a@.service': job, 'a.socket': '[Socket]\nListenStream=7\nAccept=yes' }, 'needs a@.service'],
 ])('the plan warns of a pair that is not tied (%#)', async (files, warning) => {

@@ -302,10 +302,11 @@ async function verifySources(
   const units = new Map(launched.map(({ name }) => [name, { hash: name }]));
   const split = splitDataWarnings({ units, files: texts });
   const ofDirectory = directoryWarnings(sources.flatMap(({ merged }) => merged ?? []));
+  const inFolder = new Set(sources.flatMap(({ name, merged }) => (merged ? name : [])));
   // For cross-unit checks, the other verified files are treated as if they were submitted.
   const findUnit = (name: string): CompanionUnit | null => {
     const file = tryParseUnitFile(texts.get(name));
-    return file && { file, isWanted: true };
+    return file && { file, isWanted: true, isOfSameProject: inFolder.has(name) };
   };
   const onlyNew = withoutRepeats();
   return read.flatMap(({ name, file, content, merged }) => {
