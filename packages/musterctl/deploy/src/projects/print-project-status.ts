@@ -87,7 +87,7 @@ function trafficLines({ traffic }: ProjectStatus): string[] {
 }
 
 /** Returns a text such as `2/3 healthy, 1 failed`, or for a job its last and next run. */
-function stateText(
+export function stateText(
   { conditions, since }: UnitGroupStatus,
   timer: ProjectStatus['timers'][number] | undefined,
   now: number,

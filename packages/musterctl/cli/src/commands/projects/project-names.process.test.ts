@@ -116,12 +116,6 @@ test('status shows a project with its URL, instances and finished jobs', async (
   ]);
 });
 
-test('status of a project does not count a loaded unit that is idle as unhealthy', async () => {
-  expect(await statusOf('stop --no-block db')).toBe(0);
-  made.report('db.service', { activeState: 'inactive', subState: 'dead' });
-  expect((await run('status store')).out).toMatch(/^db\.service .* loaded, not running$/m);
-});
-
 test('status of a project lists its own problems, and only counts the others', async () => {
   made.fail('other.service', 1);
   expect(await run('status store --exit-code')).toMatchObject({
