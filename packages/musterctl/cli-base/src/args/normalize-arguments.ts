@@ -308,8 +308,9 @@ export function expandVerbPrefix(command: Command, word: string): string {
     .filter((name) => name !== 'backup-storage' || word.startsWith('backup-'))
     .sort();
   if (found.length === 0 || word === '') return word;
-  // `data repair` came later than `data restore`.
-  if (found.join() === 'repair,restore') return 'restore';
+  // `data repair` and the verbs for copies came later than `data restore` and `data undo`.
+  if (found.includes('repair') && found.includes('restore')) return 'restore';
+  if (found.join() === 'undo,use-copy') return 'undo';
   const older = found.filter((name) => !latestVerbs.has(name));
   const first = older.filter((name) => !laterVerbs.has(name));
   const [only, ...others] = [first, older].find(({ length }) => length > 0) ?? found;
