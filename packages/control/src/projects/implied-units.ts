@@ -1,8 +1,10 @@
 import {
   currentProjectRevision,
+  groupBy,
   impliedDependencyLines,
   missingStartedInstances,
   parseUnitFile,
+  parseUnitName,
   serializeUnitFile,
   templateOf,
 } from '@muster/core';
@@ -87,11 +89,17 @@ export function withDependencyLines(
 
   // A template gets the lines that all its instances need, so that they keep sharing its file.
   const ofTemplates = new Map<string, readonly UnitOption[]>();
-  for (const { name, file, desiredState } of requested) {
-    if (file !== undefined || desiredState === 'inactive') continue;
-    const own = lines.get(name) ?? [];
-    const others = ofTemplates.get(ownerOf(name)) ?? own;
-    ofTemplates.set(ownerOf(name), JSON.stringify(others) === JSON.stringify(own) ? own : []);
+  const inheriting = requested.filter(
+    ({ file, desiredState }) => file === undefined && desiredState !== 'inactive',
+  );
+  for (const [template, instances] of groupBy(inheriting, ({ name }) => ownerOf(name))) {
+    const [{ name: first }] = instances;
+    const own = lines.get(first) ?? [];
+    const isCommon =
+      instances.length === 1
+        ? !mayBeSpecific(own, first)
+        : instances.every(({ name }) => JSON.stringify(lines.get(name)) === JSON.stringify(own));
+    ofTemplates.set(template, isCommon ? own : []);
   }
   return requested.map((unit) => {
     const { name, file } = unit;
@@ -101,4 +109,10 @@ export function withDependencyLines(
     const { options } = parseUnitFile(texts.get(ownerOf(name)) ?? '');
     return { ...unit, file: serializeUnitFile({ options: [...options, ...added] }) };
   });
+}
+
+/** Whether a line may come from `%i`, and so would be wrong for another instance of the template. */
+function mayBeSpecific(lines: readonly UnitOption[], name: string): boolean {
+  const { instance } = parseUnitName(name);
+  return lines.some(({ value }) => value.includes(instance ?? ''));
 }

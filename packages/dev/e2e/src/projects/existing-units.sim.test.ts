@@ -322,6 +322,18 @@ describe('the template of a timer', () => {
     await apply({ 'muster.yaml': 'together: yes\nunits: { backup@.timer: [photos, mail, more] }' });
   });
 
+  test('the lines of the last instance reach neither the template nor a removed instance', async () => {
+    await apply({ ...files, 'muster.yaml': `together: yes\n${files['muster.yaml']}` });
+    const fewer = await read({ 'muster.yaml': 'together: yes\nunits: { backup@.timer: [mail] }' });
+    await cluster.apply(fewer);
+    const { units, files: texts } = await cluster.snapshot();
+    const textOf = (name: string) => texts.get(units.get(name)?.hash ?? '');
+    expect(textOf('backup@.timer')).not.toContain('mail');
+    expect(textOf('backup@photos.timer')).toContain('MachineOf=backup@photos.service');
+    expect(textOf('backup@mail.timer')).toContain('MachineOf=backup@mail.service');
+    expect(await cluster.plan(fewer)).toMatchObject({ hasChanges: false });
+  });
+
   test('without instances, the advice is to name one of the timer', async () => {
     expect(await warnings(templates)).toEqual([expect.stringContaining('"backup@.timer: [NAME]"')]);
   });
