@@ -130,7 +130,7 @@ test.each([
   [
     'web.service',
     'OnFailure=alert@%n.service',
-    'add "together: yes" to muster.yaml, or Global=yes to [X-Fleet] of alert@.service and "alert@: loaded" under "units:" in muster.yaml',
+    'add "together: yes" to muster.yaml, or Global=yes to [X-Fleet] of alert@.service and "alert@.service: loaded" under "units:" in muster.yaml',
   ],
   [
     'web.service',

@@ -9,7 +9,6 @@ import {
   parseUnitName,
   templateOf,
 } from '../unit-file/unit-name.ts';
-import { quotedSettingsLine } from '../projects/start-advice.ts';
 import { isNamedByMachineOf } from './machine-of.ts';
 import { readUnitListOption, unique } from './option-values.ts';
 import { dependencyWarnings, parseRequirements } from './requirements.ts';
@@ -112,7 +111,7 @@ function remedyInProject({ unit, template }: Companion, name: string, isGlobal: 
   const everywhere =
     template === null
       ? `Global=yes to [X-Fleet] of ${unit}`
-      : `Global=yes to [X-Fleet] of ${template} and ${quotedSettingsLine(template, 'loaded')} under "units:" in muster.yaml`;
+      : `Global=yes to [X-Fleet] of ${template} and "${template}: loaded" under "units:" in muster.yaml`;
   // MachineOf= can name neither a global unit nor the instances of Accept=yes.
   if (isGlobal || unit === null) return `add ${everywhere}`;
   // One file cannot follow several units.
