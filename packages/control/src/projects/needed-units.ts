@@ -3,6 +3,7 @@ import {
   generatedSecretsOf,
   parseUnitName,
   readUnitListOption,
+  requiredMounts,
   shortList,
   templateOf,
   tryParseUnitFile,
@@ -76,6 +77,25 @@ export async function neededBySecretRefusals(
       );
     }
   }
+  return firstFewSentences(refusals, String);
+}
+
+/** Refuses to destroy a mount that a remaining unit of the project requires. */
+export function neededMountRefusals(draft: RevisionDraft): string[] {
+  const { request, next, wanted, destroyed } = draft;
+  const mounts = destroyed.filter((name) => name.endsWith('.mount'));
+  if (mounts.length === 0 || request.force === true || !request.units || !next.isNeeded) return [];
+  const required = [...remainingUnits(draft)]
+    .filter(([user]) => wanted.units.has(user))
+    .flatMap(([user, text]) => {
+      const file = tryParseUnitFile(text) ?? { options: [] };
+      return requiredMounts(file, user).map(({ unit }) => ({ user, unit }));
+    });
+  const refusals = mounts.flatMap((mount) => {
+    const users = new Set(required.filter(({ unit }) => unit === mount).map(({ user }) => user));
+    if (users.size === 0) return [];
+    return `${mount} would be destroyed, and ${shortList([...users].sort())} would then write to the root disk, unless the host mounts that path itself. ${forceAdvice(draft)}`;
+  });
   return firstFewSentences(refusals, String);
 }
 

@@ -30,7 +30,7 @@ import type { RevisionDraft } from './draft.ts';
 import { droppedLayerRefusals } from './dropped-layers.ts';
 import { manualJobRefusals } from './implied-warnings.ts';
 import { scatteredDataRefusals } from './keep-together.ts';
-import { neededByDependencyRefusals } from './needed-units.ts';
+import { neededByDependencyRefusals, neededMountRefusals } from './needed-units.ts';
 import { isClaimedByProject, isSurplusReplica } from './next-revision.ts';
 import { olderImageRefusals } from './older-images.ts';
 import type { RolloutForecast } from './placements.ts';
@@ -55,6 +55,7 @@ export function reasonsToRefuseApply(
     ...firstFewSentences(newTypos(draft), (each) => each),
     ...manualJobRefusals(draft),
     ...neededByDependencyRefusals(draft),
+    ...neededMountRefusals(draft),
     ...firstFewSentences(deletedVolumeRefusals(draft), (each) => each),
     ...firstFewSentences(olderImageRefusals(draft), (each) => each),
     ...firstFewSentences(droppedLayerRefusals(draft), (each) => each),
@@ -81,6 +82,7 @@ export function refusalsWithoutValues(draft: RevisionDraft, { first }: RolloutFo
     ...newTypos(draft),
     ...manualJobRefusals(draft),
     ...neededByDependencyRefusals(draft),
+    ...neededMountRefusals(draft),
     ...decideRouteHostClaim(draft.snapshot, routeCheckInputOfRevision(draft)).refusals,
     ignoredFile(draft),
     tooMany(draft, first),

@@ -243,6 +243,16 @@ describe('a mount', () => {
     expect(await machinesOf(...Object.keys(await states()))).toEqual(['m3']);
   });
 
+  test('is not pruned while a service still requires it', async () => {
+    await apply(files);
+    rmSync(join(directory, 'mnt-nas.mount'));
+    const request = { ...(await read()), prune: true };
+    await expect(cluster.begin(request)).rejects.toThrow('recorder.service would then write to');
+    expect(await cluster.plan({ ...request, force: true })).toMatchObject({ refusals: [] });
+    const moved = await read({ 'recorder.service': daemon });
+    expect(await cluster.plan({ ...moved, prune: true })).toMatchObject({ refusals: [] });
+  });
+
   test('a service with After= and Requires= does not wait for its mount for ever', async () => {
     const ordered = unit('Requires=mnt-nas.mount', 'After=mnt-nas.mount') + daemon;
     await apply({ ...files, 'recorder.service': ordered });
