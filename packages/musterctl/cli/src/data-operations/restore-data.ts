@@ -1,7 +1,7 @@
 import { escapeControls, publicStatePath } from '@muster/core';
 import { chooseSnapshot, isOwnSnapshot, matchSnapshot } from '@muster/data';
 import type { DataSnapshot } from '@muster/data';
-import type { DataRestorePlanBody } from '@muster/protocol';
+import type { DataOperationBody, DataRestorePlanBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { hostnameResolver } from '@muster/cli-base/connection/find-machine';
@@ -58,12 +58,7 @@ export async function restoreData(
   const present = begunWith === undefined ? [] : await client.machines();
   const machine = wish.machine ?? present.find(({ id }) => id === earlier?.to)?.id;
   const isSame = begunWith !== undefined && keepsSnapshot && machine === earlier?.to;
-  if (
-    isSame &&
-    operation?.result === null &&
-    operation.undo !== true &&
-    operation.phase !== 'reverting'
-  ) {
+  if (isSame && operation !== undefined && isGoingForward(operation)) {
     // A new request would restore the data a second time if this operation had just ended.
     const same = { ...request, ...options, to: operation.to, snapshot: begunWith };
     const begun = { operation, revision: operation.requestedAt + 1 };
@@ -93,6 +88,10 @@ export async function restoreData(
   }
   await carryOutDataOperation(context, { ...request, ...options, to: plan.machine, snapshot });
   return hostname;
+}
+
+function isGoingForward({ result, undo, phase }: DataOperationBody): boolean {
+  return result === null && undo !== true && phase !== 'reverting';
 }
 
 /** Chooses the snapshot, and prints what the user has to know about it. @returns its full id */
