@@ -15,7 +15,8 @@ const meanings: Readonly<Record<EventType, string>> = {
   'unit-assigned': 'The leader assigned a unit to a machine.',
   'unit-reassigned': "The leader changed a unit's assignment on a machine.",
   'unit-withdrawn': 'The leader took a unit off a machine.',
-  'unit-state': 'The state that systemd reports for a unit changed.',
+  'unit-state':
+    'The state that systemd reports for a unit changed. The usual runs of a sync are left out, unless you ask for its unit.',
   'requests-cut': 'An instance was stopped while a proxy was still using it.',
   'unit-unhealthy': 'An instance failed its health check.',
   'unit-healthy': 'An instance passed its health check for the first time, or after failing it.',

@@ -697,6 +697,7 @@ export {
   variableNeedsQuotes,
   variableProblem,
   variablesSecretOf,
+  withDefaultVariables,
   selectVariables,
   variablesFingerprint,
 } from './projects/project-variables.ts';

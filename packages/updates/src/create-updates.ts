@@ -50,6 +50,9 @@ export async function createOsUpdates(
   });
   await state.restore();
   runner.refuseWhile(() => state.notes.goesDown);
+  const reportBuilds = (): void => state.found({ builds: runner.buildingProjects() });
+  runner.changes.add(reportBuilds);
+  reportBuilds();
   const runCommand = (key: 'needed' | 'reboot'): Promise<ShellCommandResult> | null => {
     const command = running.config.updates[key];
     return command === null ? null : runShellCommand(command, commandTimeoutMs[key], env);

@@ -15,6 +15,7 @@ interface Findings {
   readonly failedUnits: readonly string[] | null;
   readonly packages?: PackageReport | null;
   readonly host?: HostFindings;
+  readonly builds?: readonly string[];
 }
 
 interface OsStateReporterOptions {
@@ -108,6 +109,7 @@ export class OsStateReporter {
   #system(): MachineOsStatus {
     const { version, need, neededSince, goesDown } = this.#notes;
     const { bootedAt, staysUp, etcdMembers, failedUnits, packages = null } = this.#findings;
+    const { builds = [] } = this.#findings;
     const since = neededSince ?? bootedAt;
     return {
       ...(version === null ? {} : { version }),
@@ -119,6 +121,7 @@ export class OsStateReporter {
       ...(this.#outdated === null ? {} : { outdated: this.#outdated }),
       ...this.#findings.host,
       ...(staysUp === null ? {} : { staysUp }),
+      ...(builds.length === 0 ? {} : { builds }),
       ...(goesDown ? { goesDown } : {}),
       ...(this.#options.hasApt === true ? { hasApt: true } : {}),
       ...(packages === null ? {} : { packages }),

@@ -16,6 +16,7 @@ import { validateMachineId } from '../v1/read-request.ts';
 import { formatEventCursor, parseEventCursor } from './cursor.ts';
 import type { EventCursor } from './cursor.ts';
 import { deriveEvents } from './derive-events.ts';
+import { isRoutineSyncEvent } from './routine-syncs.ts';
 
 /** Each stream needs its own watch in etcd. */
 const streams = perServer(() => new StreamLimit(100, 'streams of events'));
@@ -38,10 +39,13 @@ export const eventOperations = defineOperations({
 async function streamEvents(
   exchange: HttpExchange,
   { units, clock }: ControlContext,
-  { after, follow, isWanted }: EventsRequest,
+  { after, follow, isWanted: matches }: EventsRequest,
 ): Promise<void> {
-  const { req, res, signal } = exchange;
+  const { req, res, signal, query } = exchange;
   const reader = await units.history.open({ after: revisionBefore(after), follow, signal });
+  const view = query.has('unit') ? null : await units.cluster();
+  const isWanted = (event: EventBody): boolean =>
+    matches(event) && (view === null || !isRoutineSyncEvent(event, view.snapshot()));
   const position = typeof after === 'string' ? { revision: reader.after, index: null } : after;
   const out = new EventOutput(begin(req, res), { clock, signal, isWanted, position });
   if (follow) endStreamOnClientClose(req, res);

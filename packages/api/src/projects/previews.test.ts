@@ -96,6 +96,45 @@ describe('previews', () => {
     expect(row).toMatchObject({ used: { units: 2 }, hosts: [], previewHosts: ['shop.test'] });
   });
 
+  test("they get the pool's variables as defaults, and none of production", async () => {
+    const set = (project: string, values: Record<string, string | null>, client = cluster.root) =>
+      client.changeVariables(project, {
+        variables: Object.entries(values).map(([name, each]) => ({ name, value: each })),
+      });
+    const stored = async () => {
+      const secret = await cluster.placed.units.credentials.read('pr7-shop-env');
+      return secret?.value
+        .toString()
+        .match(/^[A-D]=.*/gm)
+        ?.toSorted();
+    };
+    await set('shop', { D: 'production' });
+    await expect(set(pool, { A: '1' }, ci)).rejects.toMatchObject(forbidden);
+    await expect(setSecret(`${pool}-env`)).rejects.toMatchObject(forbidden);
+    const { warnings } = await set(pool, { A: 'a b', B: '1', C: '1' });
+    expect(warnings).toEqual([expect.stringContaining('every pull request can read')]);
+
+    // A build needs the same answer before and after the variables are copied.
+    const forBuild = () => ci.variables('pr7-shop', { fingerprint: 'A' });
+    const { fingerprint } = await forBuild();
+    await apply('pr7-shop', 'EnvironmentFile=/run/credstore/pr7-shop-env');
+    expect(await stored()).toEqual(['A="a b"', 'B=1', 'C=1']);
+    expect(await forBuild()).toMatchObject({ fingerprint });
+
+    await set('pr7-shop', { B: 'own' }, ci);
+    await set(pool, { A: '2', B: '2', C: null });
+    expect(await stored()).toEqual(['A="a b"', 'B=own', 'C=1']);
+    await apply('pr7-shop');
+    expect(await stored()).toEqual(['A=2', 'B=own']);
+    const { revision } = await snapshot();
+    await apply('pr7-shop');
+    expect((await snapshot()).revision).toBe(revision);
+
+    await set('pr7-shop', { B: null }, ci);
+    await set('pr7-shop', {}, ci);
+    expect(await stored()).toEqual(['A=2', 'B=2']);
+  });
+
   test('they have no backups', async () => {
     const data = 'StateDirectory=pr7-shop-db\n[X-Fleet]\nSticky=yes\nBackup=hourly';
     const { changes } = await ci.planProject('pr7-shop', web('pr7-shop', data));

@@ -17,6 +17,7 @@ import { budgetBytesForUnits } from '../access/hourly-budgets.ts';
 import { assertFeatureSupported } from '../common/assert-supported.ts';
 import type { ControlContext, ProjectByteBudget } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
+import { storePoolVariables } from '../credentials/preview-variables.ts';
 import { projectLimitsOf } from '../limits/decide-limits.ts';
 import { writeUnits } from '../units/write-units.ts';
 
@@ -54,6 +55,8 @@ export async function loadBuilder(
   const settings = { project, machine: { id: machine }, memoryBytes, files, hiddenVariables };
   const file = builderUnitText(settings, limits);
   writer.budget?.spend('etcd', budgetBytesForUnits(1, [file]));
+
+  if (hiddenVariables !== null) await storePoolVariables(writer, project);
 
   const name = builderName(project, id);
   const [written] = await writeUnits(

@@ -17,6 +17,7 @@ import type { VariablesBody, VariablesPatch, VariablesWrittenBody } from '@muste
 import type { ProjectByteBudget, WriteContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { retryOnConflict } from '../common/retry.ts';
+import { checkPoolVariables, storePoolVariables, withPoolVariables } from './preview-variables.ts';
 import {
   describeEnvUnusedByCompose,
   storedVariableUse,
@@ -40,13 +41,14 @@ export async function listVariables(
   patterns?: readonly string[],
 ): Promise<VariablesBody> {
   const use = storedVariableUse((await units.cluster()).snapshot(), project);
-  const stored = await units.credentials.read(variablesSecretOf(project));
+  const own = await units.credentials.read(variablesSecretOf(project));
+  const stored = await withPoolVariables(units, project, own?.value ?? null);
   if (stored === null && !use.hasUnits)
     throw new NotFoundError(`project ${project} has neither units nor variables`);
-  const names = stored === null ? [] : variableNamesIn(stored.value);
+  const names = stored === null ? [] : variableNamesIn(stored);
   return {
     variables: names.map((name) => ({ name })),
-    ...(stored && patterns && { fingerprint: variablesFingerprint(stored.value, patterns) }),
+    ...(stored && patterns && { fingerprint: variablesFingerprint(stored, patterns) }),
     warnings: await variableWarnings(units, use, names),
   };
 }
@@ -57,6 +59,7 @@ export async function changeVariables(
   project: string,
   patch: VariablesPatch,
 ): Promise<VariablesWrittenBody> {
+  if (patch.variables.length === 0) await storePoolVariables(writer, project);
   const attempt = () =>
     tryChangeVariables(writer, project, patch).catch(fallbackOnError(OutdatedValueError, null));
   const written = await retryOnConflict(attempt, maxAttempts);
@@ -71,7 +74,8 @@ async function tryChangeVariables(
   { variables, isImport = false, restart = true, keepPrevious = true }: VariablesPatch,
 ): Promise<VariablesWrittenBody> {
   const secret = variablesSecretOf(project);
-  const use = storedVariableUse((await units.cluster()).snapshot(), project);
+  const snapshot = (await units.cluster()).snapshot();
+  const use = storedVariableUse(snapshot, project);
   const stored = await units.credentials.read(secret);
   if (stored === null && variables.every(({ value }) => value === null))
     throw new NotFoundError(`project ${project} has no variables`);
@@ -95,6 +99,8 @@ async function tryChangeVariables(
     use,
     after.filter((name) => changes.has(name)),
   );
+  if (variables.some(({ value }) => value !== null))
+    warnings.push(...checkPoolVariables(snapshot, project));
   if (stored?.credential.isOnTrial && use.readers.length > 0 && differing.length > 0)
     warnings.push('the last change is still being rolled out, so a rollback takes back both');
 

@@ -1,5 +1,6 @@
 import {
   diskMaxBytes,
+  lastOption,
   parseUnitFile,
   parseUnitName,
   stateDirectoriesOf,
@@ -7,7 +8,7 @@ import {
   tryParseUnitFile,
   unitFactsOf,
 } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
+import type { ClusterSnapshot, UnitFile } from '@muster/core';
 import { confineUnit } from '@muster/core/confinement';
 import type { ProjectLimits, ConfinementRefusal } from '@muster/core/confinement';
 import type { ProjectApplyRequest } from '@muster/protocol';
@@ -20,6 +21,8 @@ type RequestedUnits = NonNullable<ProjectApplyRequest['units']>;
 /** A request this far over the quota is refused at once, because checking each unit is costly. */
 const maxExcessUnits = 100;
 const maxProblems = 200;
+/** With this size, an application, its PostgreSQL and its Redis fit into a quota of 1G. */
+const previewDiskMax = '256M';
 
 /**
  * Adds the project's sandbox options to each unit file. A unit without a file is left as is.
@@ -39,17 +42,19 @@ export function addSandboxOptions(
     const excess = overQuotaPhrase(limits, 'units', length);
     throw new RequestError('refused', `${project} would have ${excess}`);
   }
-  const texts = new Map(units.map(({ name, file }) => [name, file]));
+  const asked = new Map(units.map(({ name, file }) => [name, file]));
+  const hasDefaultSize = limits.pool !== undefined && limits.diskBytes !== undefined;
+  const texts = hasDefaultSize ? withDefaultDiskMax(asked) : asked;
   const problems: UnitRefusal[] = [];
   const confined = units.flatMap((unit) => {
-    const given = unit.file ?? texts.get(templateOf(unit.name) ?? '');
+    const given = texts.get(unit.name) ?? texts.get(templateOf(unit.name) ?? '');
     if (given === undefined) return unit;
     if (problems.length >= maxProblems) return [];
     const wanted = limits.pool === undefined ? given : withoutBackups(given);
     const { text, refusals } = confineUnit(unit.name, wanted, limits, texts);
     problems.push(...refusals.map(problemOf));
     if (text !== null && limits.diskBytes !== undefined)
-      problems.push(...missingDiskMax(unit.name, text, texts));
+      problems.push(...missingDiskMax(unit.name, { given, text }, texts));
     return text === null ? [] : { ...unit, file: text };
   });
   assertNoUnitRefusals(problems);
@@ -62,19 +67,48 @@ function withoutBackups(text: string): string {
   return text.replace(backupLine, (lines) => lines.replace(/.+/g, ''));
 }
 
-function missingDiskMax(
+/** Gives each state directory of a preview a size, so that production's files need no `DiskMax=`. */
+function withDefaultDiskMax(
+  texts: ReadonlyMap<string, string | undefined>,
+): Map<string, string | undefined> {
+  const sized = new Map(texts);
+  for (const [name, text = ''] of texts) {
+    const file = tryParseUnitFile(text);
+    if (file === null || lastOption(file, 'X-Fleet', 'DiskMax') !== null) continue;
+    const [directory, ...others] = stateDirectoriesOf(file, name);
+    if (directory === undefined || others.length > 0) continue;
+    if (!directoriesOfPeers(name, text, texts).includes(directory))
+      sized.set(name, `${text}\n\n[X-Fleet]\nDiskMax=${previewDiskMax}\n`);
+  }
+  return sized;
+}
+
+/** Returns the state directories of the units whose machine, and so whose images, this one shares. */
+function directoriesOfPeers(
   name: string,
   text: string,
+  texts: ReadonlyMap<string, string | undefined>,
+  counts: (peer: UnitFile) => boolean = () => true,
+): string[] {
+  return unitFactsOf(name, text).machineOf.flatMap((peer) => {
+    const file = tryParseUnitFile(texts.get(peer));
+    return file !== null && counts(file) ? stateDirectoriesOf(file, peer) : [];
+  });
+}
+
+/** @param text - the given text with its sandbox */
+function missingDiskMax(
+  name: string,
+  { given, text }: { readonly given: string; readonly text: string },
   texts: ReadonlyMap<string, string | undefined>,
 ): UnitRefusal[] {
   const file = parseUnitFile(text);
   if (diskMaxBytes(file) !== null) return [];
 
-  // A unit also gets the image of one whose machine it shares.
-  const sized = unitFactsOf(name, text).machineOf.flatMap((peer) => {
-    const other = tryParseUnitFile(texts.get(peer));
-    return other === null || diskMaxBytes(other) === null ? [] : stateDirectoriesOf(other, peer);
-  });
+  // If only the sandbox has added the directory, the unit that declares it is the one to refuse.
+  const isAdded = stateDirectoriesOf(parseUnitFile(given), name).length === 0;
+  const counts = (peer: UnitFile): boolean => isAdded || diskMaxBytes(peer) !== null;
+  const sized = directoriesOfPeers(name, text, texts, counts);
   if (stateDirectoriesOf(file, name).every((path) => sized.includes(path))) return [];
   const reason =
     'StateDirectory= needs a size, because the project has a disk quota: add a line such as DiskMax=1G to [X-Fleet]';

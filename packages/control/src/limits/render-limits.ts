@@ -1,4 +1,4 @@
-import { knowsFeature } from '@muster/core';
+import { currentProjectRevision, knowsFeature } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { isolationMismatch, projectMachineMismatch } from '@muster/core/confinement';
 import type { StoredLimits } from '@muster/core/confinement';
@@ -31,8 +31,11 @@ export function renderLimits(
   });
   const { project } = limits;
   const { connect, createdAt: _createdAt, ...others } = limits;
+  const preview = limits.pool === undefined ? undefined : snapshot.projects.get(project);
+  const appliedAt = preview && currentProjectRevision(snapshot, preview)?.origin.at;
   return {
     ...others,
+    ...(appliedAt !== undefined && { appliedAt }),
     ...(connect && { connect, withoutIsolation }),
     used: withUsageOfPool(snapshot, { project }, projectQuotaUsage(snapshot, project)),
     eligibleMachines: eligible.length,

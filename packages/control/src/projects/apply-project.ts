@@ -36,6 +36,7 @@ import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
 import { unitsByCredential } from '../credentials/credential-uses.ts';
+import { storePoolVariables } from '../credentials/preview-variables.ts';
 import { protectBundlesFromGc } from '../files/check-texts.ts';
 import { assetMergeKey } from '../files/merge-assets.ts';
 import type { AssetMerge, MergedAssetBundles } from '../files/merge-assets.ts';
@@ -227,6 +228,7 @@ export async function applyProject(
     const unitCount = next.isNeeded ? next.units.size : 0;
     budget?.spend('etcd', budgetBytesForUnits(unitCount, files.values()));
     if (!(await storeGeneratedSecrets(writer, draft))) return null;
+    if (request.units !== undefined) await storePoolVariables(writer, name);
     await protectBundlesFromGc(units, unitFilesOfRevision(draft.wanted.units, files));
     // Skip files with bundles, which `protectBundlesFromGc` has stored. Written late, they could
     // name lost bundles.

@@ -22,6 +22,7 @@ export function renderDrainProgress(
     return leavesData.length === 0 ? outcome : { ...outcome, leavesData };
   });
   const moved = task === undefined ? 0 : Math.max(0, task.units - units.length);
+  const [building] = snapshot.machines.get(machine)?.system?.builds ?? [];
   const staying = units.filter(({ type }) => type === 'stays').length;
   return {
     revision,
@@ -33,7 +34,9 @@ export function renderDrainProgress(
     of: moved + units.length - staying,
     why:
       task?.state === 'draining'
-        ? (machineDrainBlocker(snapshot, machine) ?? unitDrainBlocker(units))
+        ? (machineDrainBlocker(snapshot, machine) ??
+          unitDrainBlocker(units) ??
+          (building === undefined ? null : `the build of ${building}`))
         : null,
     units,
   };

@@ -21,6 +21,8 @@ export interface MachineOsStatus {
   readonly goesDown?: true;
   /** Why the machine does not reboot although it has permission, as one phrase. */
   readonly staysUp?: string;
+  /** The projects that are being built here, for which a drain waits. Absent if there is none. */
+  readonly builds?: readonly string[];
   /** Ids of the members of etcd that run here. Absent if that is not known. */
   readonly etcdMembers?: readonly string[];
   /** Failed units of the host, sorted. They are only read during a reboot, and on a canary. */

@@ -102,11 +102,57 @@ export function mergeVariables(
   content: Buffer,
   changes: ReadonlyMap<string, string | null>,
 ): { content: Buffer; differing: string[] } {
-  const merged = replaceAssignments(content, changes);
+  const lines = [...changes].map(
+    ([name, value]) => [name, value === null ? null : formatAssignment(name, value)] as const,
+  );
+  return mergeAssignments(content, new Map(lines));
+}
+
+/** This comment lists the variables that are copies of defaults, each with a hash of its line. */
+const defaultsNote = /^#muster-defaults=(.*)\n/m;
+
+/** Adds, updates and removes the copies of default variables. Variables that were set otherwise stay. */
+export function withDefaultVariables(content: Buffer, defaults: Buffer): Buffer {
+  const text = content.toString('latin1');
+  const noted = defaultsNote.exec(text)?.[1]?.split(',') ?? [];
+  const markOf = ([name, line]: readonly [string, string]): string =>
+    `${name}:${hash('sha256', line).slice(0, 16)}`;
+  const current = assignmentsByName(content);
+  const copies = [...current].filter((each) => noted.includes(markOf(each))).map(([name]) => name);
+  const wanted = [...assignmentsByName(defaults)].filter(
+    ([name]) => !current.has(name) || copies.includes(name),
+  );
+  const marks = wanted.map(markOf);
+  if (marks.join() === noted.join() && copies.length === marks.length) return content;
+
+  const rest = Buffer.from(text.replace(defaultsNote, ''), 'latin1');
+  const changes = new Map([...copies.map((name) => [name, null] as const), ...wanted]);
+  const note = marks.length === 0 ? '' : `#muster-defaults=${marks.join()}\n`;
+  return Buffer.concat([Buffer.from(note), mergeAssignments(rest, changes).content]);
+}
+
+/** Returns the text of each variable's assignment, sorted by name. */
+function assignmentsByName(content: Buffer): Map<string, string> {
+  const all = new Map(readEnvironmentAssignments(content).map((each) => [each.name, each]));
+  return new Map(
+    variableNamesIn(content).map((name) => {
+      const { from, to } = all.get(name) ?? {};
+      return [name, content.toString('utf8', from, to)];
+    }),
+  );
+}
+
+/** @param lines - the whole assignment of each variable, or null to remove it */
+function mergeAssignments(
+  content: Buffer,
+  lines: ReadonlyMap<string, string | null>,
+): { content: Buffer; differing: string[] } {
+  const merged = replaceAssignments(content, lines);
   // The service's PORT is on the machine, and is not the one on which a container listens.
   const names = variableNamesIn(merged.content).filter((name) => name !== 'PORT');
-  const flags = names.map((name) => `--env=${name}`).join(' ') || null;
-  const withFlags = replaceAssignments(merged.content, new Map([[podmanFlagsVariable, flags]]));
+  const flags = names.map((name) => `--env=${name}`).join(' ');
+  const line = flags === '' ? null : formatAssignment(podmanFlagsVariable, flags);
+  const withFlags = replaceAssignments(merged.content, new Map([[podmanFlagsVariable, line]]));
   return { content: withFlags.content, differing: merged.differing };
 }
 
@@ -125,11 +171,10 @@ function replaceAssignments(
   const differing = new Set<string>();
   // New lines come first, where an unclosed quote of the old text cannot swallow them.
   const pieces: Buffer[] = [];
-  for (const [name, value] of changes) {
-    const line = value === null ? undefined : formatAssignment(name, value);
-    if (line === current.get(name)) continue;
+  for (const [name, line] of changes) {
+    if (line === (current.get(name) ?? null)) continue;
     differing.add(name);
-    if (line !== undefined) pieces.push(Buffer.from(`${line}\n`));
+    if (line !== null) pieces.push(Buffer.from(`${line}\n`));
   }
   let position = 0;
   for (const { from, to } of assignments.filter(({ name }) => differing.has(name))) {

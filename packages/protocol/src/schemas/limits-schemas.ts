@@ -73,6 +73,11 @@ const limits = namedObject('ProjectLimits', {
     'Only for the common limits of previews: the preview `pr7` may use `pr7.HOST`.',
   ),
   pool: optionalString('Only for a preview: the limits whose quota it shares.'),
+  appliedAt: Type.Optional(
+    Type.Number({
+      description: 'Only for a preview: the time of its last revision, in ms since the epoch.',
+    }),
+  ),
   isBeingRemoved: optionalTrue('The removal of this preview is not finished.'),
   origin,
   used: Type.Object(quota),

@@ -13,6 +13,7 @@ const system: MachineOsStatus = {
   etcdMembers: [],
   failedUnits: ['a.service'],
   outdated: { units: [{ name: 'b.service', file: '/usr/bin/b' }], omitted: 0 },
+  builds: ['shop'],
   otherRebooters: ['zincati.service'],
   oldDatabases: [{ unit: 'db.service', version: '15', current: '17' }],
 };

@@ -235,6 +235,7 @@ const systemFields: field.FieldReaderTable<MachineOsStatus> = {
   source: field.optional(field.text),
   nextVersion: field.optional(field.text),
   staysUp: field.optional(field.text),
+  builds: field.optional(field.texts),
   etcdMembers: field.optional(field.texts),
   failedUnits: field.optional(field.texts),
   outdated: field.optional(

@@ -201,9 +201,13 @@ class Mover {
     const next = added === undefined ? task : { ...task, failed };
     const isDrained = task.state === 'draining' && !this.#hasMore(machine, next);
     // Only a plain drain ends here. For a reboot, `reboots/steps.ts` decides the next state.
-    if (isDrained && next.type === 'drain')
+    if (isDrained && next.type === 'drain' && (next.isForced === true || !this.#builds(machine)))
       return { ...record, task: { ...next, state: 'drained', since: this.#at } };
     return added === undefined ? null : { ...record, task: next };
+  }
+
+  #builds(machine: string): boolean {
+    return this.#model.snapshot.machines.get(machine)?.system?.builds !== undefined;
   }
 
   /** Starts moves off a machine. Returns false if nothing is left there that could move. */

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Listeners, messageOf, Mutex, ExecRefusedError, templateOf } from '@muster/core';
 import type { ExecHandle, ExecRunner, ExecRequest, Unsubscribe } from '@muster/core';
 import type { CheckCommandOptions } from '../commands/check-commands.ts';
+import { builderProjectOf } from '@muster/core/confinement';
 import type { LogindInhibitor } from '../host/host-system.ts';
 import { ExecSession } from './local-run.ts';
 import { planExec, validateExecRequest } from './plan-run.ts';
@@ -26,6 +27,8 @@ const resultKeptMs = 10 * 60_000;
 
 /** Manages this machine's `musterctl run` commands. Each gets a directory before it starts. */
 export class LocalExecRunner implements ExecRunner {
+  /** Is called when a run begins or ends. */
+  readonly changes = new Listeners();
   readonly #parts: ExecPlanDependencies & RunnerOptions;
   readonly #directory: string;
   readonly #runs = new Map<string, ExecSession>();
@@ -83,6 +86,10 @@ export class LocalExecRunner implements ExecRunner {
       who: note.service,
       why: `musterctl run ${note.unit}`,
     }));
+  }
+
+  buildingProjects(): string[] {
+    return [...new Set(this.#going().flatMap(({ note }) => builderProjectOf(note.unit) ?? []))];
   }
 
   /** Refuses new runs whenever the function says that the machine is about to reboot. */
@@ -168,7 +175,9 @@ export class LocalExecRunner implements ExecRunner {
   async #keep(id: string, run: ExecSession): Promise<void> {
     const { clock, units } = this.#parts;
     this.#runs.set(id, run);
+    this.changes.call();
     await run.result;
+    this.changes.call();
     this.#ends.call();
     const leftMs = (run.note.clearedAt ?? 0) + resultKeptMs - clock.monotonic();
     await clock.sleep(Math.max(0, leftMs), units.closed);

@@ -1,6 +1,7 @@
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { selectVariables } from '@muster/core';
+import { previewPoolName } from '@muster/core/confinement';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 
 /** The variables of `musterctl env` as they concern a build. musterctl never sees their values. */
@@ -12,6 +13,15 @@ export interface BuildVariables {
 }
 
 export const noVariables: BuildVariables = { passed: [], hidden: [], fingerprint: null };
+
+/** Gives a preview the current variables of its pool, where no stored revision does that. */
+export async function requestPoolVariables(client: ApiClient, project: string): Promise<void> {
+  if (!/^pr\d+-/.test(project)) return;
+  const { limits } = await client.limits();
+  const pool = previewPoolName(project.replace(/^pr\d+-/, ''));
+  if (limits.some((each) => each.project === pool && each.previewHosts !== undefined))
+    await client.changeVariables(project, { variables: [] }).catch(nullOnErrorCode('not-found'));
+}
 
 /** @param patterns - the `variables:` of muster.yaml */
 export async function readBuildVariables(

@@ -10,7 +10,7 @@ import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { findOlderMachine } from './older-machine.ts';
 import { keyAndMarks } from './output-marks.ts';
-import { readBuildVariables } from './build-variables.ts';
+import { readBuildVariables, requestPoolVariables } from './build-variables.ts';
 import type { BuildVariables } from './build-variables.ts';
 import type { BuilderChannel } from './builder-channel.ts';
 import { buildInCiAdvice, chooseBuildMachine, usableMemory } from './choose-machine.ts';
@@ -57,6 +57,9 @@ export async function runBuild(
   const { project, architecture, settings, variables, files } = job;
   const { memoryBytes, timeoutMs } = settings;
   const limits = await fetchBuildLimits(client, project);
+  // For a deployer, musterd does this when it loads the builder.
+  if (limits === null && variables.fingerprint !== null)
+    await requestPoolVariables(client, project);
   const needs = { project, architecture, memoryBytes, limits };
   const machines = await client.machines();
   const measured = new Map<string, number>();

@@ -7,6 +7,7 @@ import {
   projectNamePattern,
   variableProblem,
 } from '@muster/core';
+import { previewPoolName } from '@muster/core/confinement';
 import type { VariablesPatch, VariablesWrittenBody } from '@muster/protocol';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { readSecret } from '@muster/cli-base/args/read-secret';
@@ -173,7 +174,9 @@ async function change(
   warn(context, written.warnings);
   await context.printResult(
     written,
-    `${project} is not deployed yet. Its variables are kept in the secret ${written.name}.`,
+    project.startsWith(previewPoolName(''))
+      ? `The variables are kept in the secret ${written.name}.`
+      : `${project} is not deployed yet. Its variables are kept in the secret ${written.name}.`,
   );
 }
 

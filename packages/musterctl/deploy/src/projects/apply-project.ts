@@ -2,6 +2,7 @@ import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, formatTimeSpan, hasFailedUnit, messageOf, pluralize } from '@muster/core';
 import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
+import { requestPoolVariables } from '@muster/artifacts/builds/build-variables';
 import { InterruptedError, CommandFailedError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
@@ -66,6 +67,7 @@ export async function applyProject(
   if (!plan.hasChanges) {
     // Restore lost bundles and secrets. No unit changes, so no confirmation is needed.
     await storeAfterBundleUpload(sender, change.bundles, () => storeSecrets(client, change));
+    if (change.request.units !== undefined) await requestPoolVariables(client, project);
     return followUnfinished(apply);
   }
   await announceNextSync(apply);

@@ -1,3 +1,4 @@
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { firstId, TrustedCluster } from '../../../../../api/src/testing/trusted-cluster.ts';
 import { CliCluster } from '../../testing/cli-cluster.ts';
 
@@ -54,4 +55,28 @@ test('--connect takes ports, none or any, and names the machines that cannot enf
   }
   for (const wrong of ['', '80,none', 'none --connect 80', '70000'])
     expect(await run(`limits set shop --connect=${wrong}`)).toMatchObject({ status: 2 });
+}, 120_000);
+
+test("a preview of the template fits a disk limit, shows its age and gets the pool's variables", async () => {
+  const limits = '--memory 8G --cpus 8 --units 20 --disk 1G --hosts shop.localhost';
+  await run('new container --project shop --with postgres,redis');
+  // A project with limits has no containers, and this cluster stores no files.
+  rmSync(`${cli.dir}/units/shop-web@.container`);
+  writeFileSync(`${cli.dir}/units/muster.yaml`, 'project: shop\n');
+  for (const name of ['db', 'db-check', 'redis']) {
+    const file = `${cli.dir}/units/shop-${name}.service`;
+    writeFileSync(file, readFileSync(file, 'utf8').replace(/^Files=.*/m, ''));
+  }
+  await run(`limits set shop ${limits} --ports 9000-9019`);
+  const { err } = await run('plan units');
+  expect(err).toMatch(/shop-db\.service.*needs a size/);
+  expect(err).not.toMatch(/shop-db-check.*needs a size/);
+
+  await run(`preview enable shop ${limits} --ports 9100-9119`);
+  const apply = 'apply --yes --no-block --force --env pr7 units';
+  expect(await run(apply)).toMatchObject({ status: 0 });
+  expect((await run('limits')).out).toMatch(/^pr7-shop .* 512M\/1G +\d+\w$/m);
+  expect((await run('env set previews-shop A=1')).err).toContain('every pull request can read');
+  await run(apply);
+  expect((await run('credential list')).out).toContain('pr7-shop-env');
 }, 120_000);

@@ -20,6 +20,7 @@ import type { CommandContext } from '@muster/cli-base/connection/context';
 import { printList, withListOptions } from '../../lists/list.ts';
 import type { Columns, ListOptions } from '../../lists/list.ts';
 import { textFormatOption } from '@muster/cli-base/output/print-data';
+import { ageText } from '@muster/cli-base/output/time-text';
 
 type Row = ProjectLimitsBody['limits'][number];
 
@@ -46,10 +47,11 @@ const columns: Columns<Row> = {
     hosts: ({ hosts, previewHosts }) =>
       (previewHosts?.map((host) => hostInEnvironment('pr*', host)) ?? hosts).join() || '-',
     machines: ({ machines }) => escapeControls(machines.join()) || '-',
+    age: ({ appliedAt = null }) => ageText(appliedAt, Date.now()),
     denied: ({ denyAddresses }) => denyAddresses.join() || '-',
   },
   normal: [...leading, 'connect'],
-  wide: [...leading, 'hosts', 'machines', 'denied', 'connect', 'disk'],
+  wide: [...leading, 'hosts', 'machines', 'denied', 'connect', 'disk', 'age'],
   nameOf: ({ project }) => project,
 };
 
@@ -61,7 +63,12 @@ export function defineLimitsVerb(limits: Command, context: CommandContext): void
     .action(async (options: ListOptions) => {
       const body = await connect().limits();
       const hasDisk = body.limits.some(({ diskBytes }) => diskBytes !== undefined);
-      const normal = hasDisk ? [...columns.normal, 'disk'] : columns.normal;
+      const hasPreviews = body.limits.some(({ pool }) => pool !== undefined);
+      const normal = [
+        ...columns.normal,
+        ...(hasDisk ? ['disk'] : []),
+        ...(hasPreviews ? ['age'] : []),
+      ];
       await printList(context, { ...columns, normal }, options, body.limits);
       const removals = body.limits
         .filter(({ isBeingRemoved }) => isBeingRemoved)
