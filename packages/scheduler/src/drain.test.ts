@@ -263,3 +263,22 @@ test('a rebalance with several moves at once heeds MaxUnavailable=', () => {
   expect(most).toBe(1);
   expect(Object.values(world.cluster.where()).flat().sort()).toEqual(['m1', 'm1', 'm2', 'm2']);
 });
+
+test.each([
+  [{}, 'draining'],
+  [{ isForced: true as const }, 'drained'],
+])('during a build, a drain with %j is %s, and it is drained afterwards', (options, state) => {
+  const cluster = new PlannedCluster().machine('m1').machine('m2');
+  const report = (builds?: string[]): void => {
+    const machine = cluster.machines.get('m1');
+    const system = { rebootNeed: 'no' as const, ...(builds && { builds }) };
+    if (machine) cluster.machines.set('m1', { ...machine, system });
+  };
+  const world = new MovingCluster(cluster.drain('m1', options));
+  report(['shop']);
+  world.finish();
+  expect(taskOf(world)?.state).toBe(state);
+  report();
+  world.finish();
+  expect(taskOf(world)?.state).toBe('drained');
+});

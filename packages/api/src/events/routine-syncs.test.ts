@@ -2,7 +2,7 @@ import type { Project } from '@muster/core';
 import type { EventBody } from '@muster/protocol';
 import { isRoutineSyncEvent } from './routine-syncs.ts';
 
-const projects = new Map([['shop', { follows: { unit: 'sync-shop.service' } } as Project]]);
+const projects = new Map([['shop', { source: { unit: 'sync-shop.service' } } as Project]]);
 
 test.each([
   ['sync-shop.service', 'inactive', 'activating', true],

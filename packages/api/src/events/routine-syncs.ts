@@ -13,5 +13,5 @@ export function isRoutineSyncEvent(
   const service = event.unit?.replace(/\.timer$/, '.service');
   // A timer that stops or starts changes its active state, and a run changes only its sub-state.
   if (service !== event.unit && from.activeState !== to.activeState) return false;
-  return [...projects.values()].some(({ follows }) => follows?.unit === service);
+  return [...projects.values()].some(({ source }) => source?.unit === service);
 }
