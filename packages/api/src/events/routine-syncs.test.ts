@@ -14,6 +14,6 @@ test.each([
   ['sync-photos.service', 'inactive', 'activating', false],
 ])('%s going from %s to %s is routine: %s', (unit, from, to, isRoutine) => {
   const details = { changed: ['subState'], from: { activeState: from }, to: { activeState: to } };
-  const event = { type: 'unit-state', unit, reason: null, details } as EventBody;
+  const event = { type: 'unit-state', unit, reason: null, details } as unknown as EventBody;
   expect(isRoutineSyncEvent(event, { projects })).toBe(isRoutine);
 });

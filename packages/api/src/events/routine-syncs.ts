@@ -1,3 +1,4 @@
+import { processActivityOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import type { EventBody } from '@muster/protocol';
 
@@ -9,9 +10,10 @@ export function isRoutineSyncEvent(
   if (event.type !== 'unit-state' || event.reason !== null) return false;
   const { from, to, changed } = event.details;
   if (from === null || to === null || changed.includes('hash')) return false;
-  if (from.activeState === 'failed' || to.activeState === 'failed') return false;
+  const [was, is] = [processActivityOf(from), processActivityOf(to)];
+  if (was === 'failed' || is === 'failed') return false;
   const service = event.unit?.replace(/\.timer$/, '.service');
-  // A timer that stops or starts changes its active state, and a run changes only its sub-state.
-  if (service !== event.unit && from.activeState !== to.activeState) return false;
+  // A run changes only the sub-state of its timer.
+  if (service !== event.unit && was !== is) return false;
   return [...projects.values()].some(({ source }) => source?.unit === service);
 }
