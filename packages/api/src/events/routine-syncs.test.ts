@@ -13,7 +13,8 @@ test.each([
   ['sync-shop.timer', 'active', 'inactive', false],
   ['sync-photos.service', 'inactive', 'activating', false],
 ])('%s going from %s to %s is routine: %s', (unit, from, to, isRoutine) => {
-  const details = { changed: ['subState'], from: { activeState: from }, to: { activeState: to } };
+  const [before, after] = [from, to].map((activeState) => ({ activeState, subState: '' }));
+  const details = { changed: ['subState'], from: before, to: after };
   const event = { type: 'unit-state', unit, reason: null, details } as unknown as EventBody;
   expect(isRoutineSyncEvent(event, { projects })).toBe(isRoutine);
 });
