@@ -17,4 +17,4 @@ export { describeUndo } from './updates/package-undo.ts';
 export { shortList } from './text/first-few.ts';
 export { formatBytes } from './text/quantities.ts';
 export { parseUnitName, templateOrName } from './unit-file/unit-name.ts';
-export { describeFollowedSource } from './status/follow-phrase.ts';
+export { describeAttempt, describeFollowedSource } from './status/follow-phrase.ts';

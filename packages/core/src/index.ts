@@ -638,7 +638,7 @@ export { concernsProject } from './status/project-problems.ts';
 export { stalledRolloutMs } from './status/rollout-problems.ts';
 export { stalledStartMs } from './status/service-problems.ts';
 export { currentBackupFaults, stoppedForBackup } from './status/data-backup-problems.ts';
-export { describeFollowedSource } from './status/follow-phrase.ts';
+export { describeAttempt, describeFollowedSource } from './status/follow-phrase.ts';
 export { mergeTimerHistory, wasStoppedSince } from './unit-facts/timer-history.ts';
 export { hostsFileLines } from './names/hosts-lines.ts';
 export { buildHostNameTable } from './names/name-table.ts';
@@ -652,13 +652,17 @@ export {
   stuckRolloutMs,
 } from './projects/atomic-undo.ts';
 export type { AtomicRevision } from './projects/atomic-undo.ts';
-export { attemptSteps, maxAttemptErrorLength, maxAttemptLogLength } from './model/sync-attempt.ts';
+export {
+  attemptSteps,
+  commitPhases,
+  maxAttemptErrorLength,
+  maxAttemptLogLength,
+} from './model/sync-attempt.ts';
 export type { AttemptStep, SyncAttempt, SyncRun } from './model/sync-attempt.ts';
 export {
   attemptAfterReport,
   attemptAfterRetry,
   attemptFate,
-  commitPhases,
   commitReasons,
   failureOfStep,
   isCommitHeld,

@@ -13,6 +13,18 @@ export const attemptSteps = [
 ] as const;
 export type AttemptStep = (typeof attemptSteps)[number];
 
+export const commitPhases = [
+  'waiting',
+  'fetching',
+  'building',
+  'rolling-out',
+  'deployed',
+  'held',
+  'refused',
+  'failed',
+] as const;
+export type CommitPhase = (typeof commitPhases)[number];
+
 /** How many characters of a build's log are stored. The end is kept. */
 export const maxAttemptLogLength = 128 * 1024;
 export const maxAttemptErrorLength = 8 * 1024;

@@ -1,5 +1,5 @@
 import type { Project, ProjectRevision } from '../model/project.ts';
-import type { AttemptStep, SyncAttempt, SyncRun } from '../model/sync-attempt.ts';
+import type { AttemptStep, CommitPhase, SyncAttempt, SyncRun } from '../model/sync-attempt.ts';
 import type { UnitState } from '../model/unit-state.ts';
 import type { Revision } from '../model/unit.ts';
 
@@ -15,17 +15,6 @@ import type { Revision } from '../model/unit.ts';
  * 2. An undo by a person holds all other commits from before it. See `undoHoldOf`.
  * A later commit that changes the project ends both, and so does `rollout retry`.
  */
-
-export const commitPhases = [
-  'waiting',
-  'fetching',
-  'building',
-  'rolling-out',
-  'deployed',
-  'held',
-  'refused',
-  'failed',
-] as const;
 
 /** The reasons for a phase. Their texts quote nothing, so readers and alerts may have them. */
 export const commitReasons = {
@@ -43,7 +32,7 @@ export const commitReasons = {
 } as const;
 
 export interface CommitFate {
-  readonly phase: (typeof commitPhases)[number];
+  readonly phase: CommitPhase;
   readonly reason?: keyof typeof commitReasons;
   /** The project's revision with the units of the commit, once it is applied. */
   readonly number?: number;

@@ -1,4 +1,12 @@
+import type { CommitPhase } from '../model/sync-attempt.ts';
 import type { FollowedProject } from './finding.ts';
+
+const phaseWords: Partial<Record<CommitPhase, string>> = {
+  fetching: 'being fetched',
+  building: 'being built',
+  'rolling-out': 'being rolled out',
+  failed: 'not deployed',
+};
 
 /** Returns a text such as `branch main of git@example.org:shop.git, deployed 3f9a2c1`. */
 export function describeFollowedSource(follows: Omit<FollowedProject, 'project'>): string {
@@ -14,6 +22,20 @@ export function describeFollowedSource(follows: Omit<FollowedProject, 'project'>
     stopped !== undefined && 'syncs have stopped',
   ];
   return parts.filter(Boolean).join(', ');
+}
+
+/** Returns a text such as `81c07de "web: more memory" by Kim is not deployed: its build has failed`. */
+export function describeAttempt(attempt: {
+  readonly commit: string;
+  readonly subject?: string;
+  readonly author?: string;
+  readonly phase: CommitPhase;
+  readonly why?: string;
+}): string {
+  const { commit, subject, author, phase, why } = attempt;
+  const state = `is ${phaseWords[phase] ?? phase}`;
+  const parts = [shortCommit(commit), subject && `"${subject}"`, author && `by ${author}`, state];
+  return parts.filter(Boolean).join(' ') + (why === undefined ? '' : `: ${why}`);
 }
 
 /** It keeps the suffix `-dirty`. */

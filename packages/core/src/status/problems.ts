@@ -36,6 +36,7 @@ import {
   findUnwritableDisks,
 } from './machine-problems.ts';
 import { findSilentEtcd } from './majority-problems.ts';
+import { projectUsingCredential } from './credential-project.ts';
 import { findStalledRollouts, findStuckRollouts } from './rollout-problems.ts';
 import { findFailingTunnels } from './encryption-problems.ts';
 import {
@@ -174,10 +175,12 @@ const finders = {
   'instances-missing': findMissingInstances,
   'move-unfinished': withDataOperations('move', findUnfinishedDataMoves),
   'data-restore-unfinished': withDataOperations('restore', findUnfinishedDataRestores),
-  'credential-rolled-back': ({ snapshot: { credentials } }) =>
-    [...credentials.values()].flatMap(({ name, rollback, origin }) => {
+  'credential-rolled-back': ({ snapshot }) =>
+    [...snapshot.credentials.values()].flatMap(({ name, rollback, origin }) => {
       if (rollback === undefined) return [];
+      const project = projectUsingCredential(snapshot, name);
       return {
+        ...(project !== undefined && { project }),
         subject: name,
         title: `The credential ${name} is rolled back`,
         why: `${rollback}, so the previous value is in use.`,

@@ -112,7 +112,12 @@ test('every route of the API that is not in the list is refused', async () => {
   const reads =
     'version cluster causes machines machines/{id}/drain machines/{id}/use use traffic units units/{name} units/{name}/explanation units/{name}/journal states failed-changes projects projects/{project} projects/{project}/revisions routes updates events machines/{id}/use-history machines/{id}/details projects/{project}/use-history projects/{project}/variables backup-storage credentials data-backups encryption firewall notify';
   expect(passed.sort()).toEqual(
-    [...reads.split(' ').map((read) => `GET /v1/${read} 200`), 'POST /v1/units 200'].sort(),
+    [
+      ...reads.split(' ').map((read) => `GET /v1/${read} 200`),
+      'POST /v1/units 200',
+      // musterd itself answers this, because no sync has run.
+      'GET /v1/projects/{project}/attempt/log 404',
+    ].sort(),
   );
 });
 

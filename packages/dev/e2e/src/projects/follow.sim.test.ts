@@ -2,12 +2,11 @@ import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { undoFailedRevisions } from '@muster/control/projects/atomic-undo';
 import { renderProjects, renderRevisions } from '@muster/control/projects/render-projects';
 import { recordProjectSource, removeProjectSource } from '@muster/control/projects/write-source';
-import { describeFollowedSource, recordVersion } from '@muster/core';
+import { describeFollowedSource, isCommitUndone, recordVersion } from '@muster/core';
 import type { ProjectSourceRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { nextSyncNotes } from '../../../../musterctl/deploy/src/projects/follow-notes.ts';
 import type { ChangeByHand } from '../../../../musterctl/deploy/src/projects/follow-notes.ts';
-import { isCommitUndone } from '../../../../musterctl/deploy/src/sync/commit-variables.ts';
 import {
   assertOnlySync,
   recordSource,
@@ -152,12 +151,10 @@ describe('a followed project', () => {
     await applyCommit('b', template('web', 3));
     await cluster.apply({ undo: 1, prune: true });
     await report('c', { hash: 'b' });
-    const client = {
-      revisions: async () => renderRevisions(await cluster.snapshot(), explainer, 'shop'),
-    };
-    const isUndone = async (digit: string) =>
-      isCommitUndone(client, await cluster.progress(), digit.repeat(40));
-    expect([await isUndone('c'), await isUndone('d')]).toEqual([true, false]);
+    const { revisions } = renderRevisions(await cluster.snapshot(), explainer, 'shop');
+    const { follows } = await cluster.progress();
+    const isUndone = (digit: string) => isCommitUndone(digit.repeat(40), revisions, follows);
+    expect([isUndone('c'), isUndone('d')]).toEqual([true, false]);
 
     await report('c', { hash: 'with the new value' });
     expect(await cluster.progress()).toMatchObject({ number: 3, synced: 'with the new value' });
@@ -228,6 +225,19 @@ describe('a followed project', () => {
     await report('c');
     expect(await codes()).toEqual([]);
     expect(await shown()).toMatch(/deployed ccccccc$/);
+  });
+
+  test('has the problem of a rolled-back credential that one of its units loads', async () => {
+    const credential = { size: 1, origin: { by: 'ci' }, restartRevision: 0, rollback: 'It failed' };
+    for (const name of ['key', 'unused'])
+      cluster.store.put(`/muster/credential/${name}`, JSON.stringify(credential));
+    const file = '[Service]\nExecStart=/bin/v1\nLoadCredential=key\n';
+    await applyCommit('b', [
+      ...template('web', 2),
+      { name: 'a.service', file, desiredState: 'inactive' },
+    ]);
+    const found = (await problems()).filter(({ code }) => code === 'credential-rolled-back');
+    expect(found.map(({ project }) => project)).toEqual(['shop', undefined]);
   });
 
   test('shares the problem of a timer that was stopped on its machine', async () => {

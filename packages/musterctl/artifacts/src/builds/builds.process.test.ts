@@ -68,6 +68,21 @@ test('what an inner repository ignores is no source, and a failing git is an err
   expect((await run('plan shop/units')).err).toContain('git cannot list the ignored files');
 });
 
+test.each([
+  ['MUSTER_COMMIT', 2],
+  ['MUSTER_*', 1],
+])('with the variable %s, two commits of the same sources need %i builds', async (name, count) => {
+  write({ 'units/muster.yaml': settings.replace('PUBLIC_*', name) });
+  git('init');
+  git('add', '-A');
+  const keys = new Set<string>();
+  for (const message of ['one', 'two']) {
+    git('-c', 'user.name=a', '-c', 'user.email=a@b.test', 'commit', '--allow-empty', '-m', message);
+    keys.add(await key());
+  }
+  expect(keys.size).toBe(count);
+});
+
 test('a build whose output no unit names is refused', async () => {
   write({ 'units/web.service': `${simple}[X-Fleet]\nFiles=dist:/srv/shop\n`, 'units/dist': 'old' });
   expect((await run('plan shop/units')).err).toContain('muster.yaml:2: nothing would be built');

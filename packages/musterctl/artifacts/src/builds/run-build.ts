@@ -10,6 +10,7 @@ import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { findOlderMachine } from './older-machine.ts';
 import { keyAndMarks } from './output-marks.ts';
+import { BuildInterruptedError } from './build-interrupted.ts';
 import { readBuildVariables, requestPoolVariables } from './build-variables.ts';
 import type { BuildVariables } from './build-variables.ts';
 import type { BuilderChannel } from './builder-channel.ts';
@@ -113,7 +114,7 @@ function buildOn(
     // systemd has read the variables by now. A new one would not have been hidden from the build.
     const variables = await readBuildVariables(client, project, settings.variables);
     if (!isDeepStrictEqual(variables, job.variables))
-      throw new CommandFailedError(`the variables of ${project} have just changed: apply again`);
+      throw new BuildInterruptedError(`the variables of ${project} have just changed: apply again`);
 
     // The cache may be what went wrong, as after an install that skipped an optional package.
     if (job.rebuild) await channel.request('clean', []);

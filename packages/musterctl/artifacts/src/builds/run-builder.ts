@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { constants } from 'node:os';
 import { ApiError, startRemoteExec } from '@muster/client';
 import type { ApiClient, RemoteExecResult, RemoteRun } from '@muster/client';
 import { escapeControls, formatTimeSpan, knowsFeature, messageOf } from '@muster/core';
@@ -15,6 +16,7 @@ import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { withHostNames } from '@muster/cli-base/output/machine-label';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { TransferProgress } from '../files/transfer-progress.ts';
+import { BuildInterruptedError } from './build-interrupted.ts';
 import { BuilderChannel } from './builder-channel.ts';
 import builderScript from './builder.sh';
 
@@ -87,9 +89,11 @@ export async function withBuilder<T>(
   } catch (error) {
     if (signal.aborted) throw error;
     await channel.end();
-    const why = whyEndedEarly(await run.result, spec);
+    const result = await run.result;
+    const why = whyEndedEarly(result, spec);
     if (why === null) throw error;
-    throw new CommandFailedError(escapeControls(why), { cause: error });
+    const Failure = wasInterrupted(result) ? BuildInterruptedError : CommandFailedError;
+    throw new Failure(escapeControls(why), { cause: error });
   } finally {
     signal.removeEventListener('abort', hangUp);
     hangUp();
@@ -168,6 +172,13 @@ async function waitUntilLoaded(
   }
   const message = `the build cannot start on ${machine.hostname}: ${withHostNames(why)}`;
   throw new CommandFailedError(escapeControls(message));
+}
+
+/** SIGKILL does not count, because the build may have used up the memory, and would do so again. */
+function wasInterrupted(result: RemoteExecResult): boolean {
+  if (result.type !== 'exited') return result.type !== 'not-started';
+  if (result.stopped !== undefined) return result.stopped !== 'timeout';
+  return result.exit.code !== 'exited' && result.exit.status === constants.signals.SIGTERM;
 }
 
 /** Returns null if the script has ended normally, because musterctl had no more requests. */

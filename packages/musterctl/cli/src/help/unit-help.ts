@@ -158,9 +158,14 @@ export const projectHelp = {
       ['rollout undo --prune shop 11', 'goes back to revision 11, and destroys what came later'],
     ],
   },
+  'rollout log': {
+    details:
+      "Admins and the project's deployers may read it. If the sync runs as an admin, deployers get only the output of the build. Of a longer output, the last 128 KiB are kept.",
+    examples: [['rollout log shop', 'shows why the latest commit is not deployed']],
+  },
   'rollout retry': {
     details:
-      'Use it when the file was not to blame, for example because a database was down. It restarts the failed instances, including a job with Once=yes, but of unhealthy ones only the first. Then the rolling update continues. A name means a project if there is one, and an instance stands for its template. It waits as apply does.',
+      'Use it when the file was not to blame, for example because a database was down. It restarts the failed instances, including a job with Once=yes, but of unhealthy ones only the first. Then the rolling update continues. A name means a project if there is one, and an instance stands for its template. It waits as apply does. For a project that follows git, it also lets the next sync try a failed commit again, or deploy one that an undo holds. It does not wait for that sync.',
     examples: [
       ['rollout retry shop', 'retries the current revision of a project'],
       ['rollout retry web@', 'retries the rolling update of a template'],

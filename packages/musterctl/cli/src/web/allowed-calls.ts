@@ -24,7 +24,7 @@ const reads: readonly AllowedRead[] = [
   { path: /^\/v1\/machines\/[0-9a-f]{32}\/drain$/ },
   { path: /^\/v1\/machines\/[0-9a-f]{32}\/(?:use|use-history|details)$/, isStream: true },
   { path: /^\/v1\/projects\/[a-z0-9-]{1,63}\/use-history$/, isStream: true },
-  { path: /^\/v1\/projects\/[a-z0-9-]{1,63}\/variables$/, isSensitive: true },
+  { path: /^\/v1\/projects\/[a-z0-9-]{1,63}\/(?:variables|attempt\/log)$/, isSensitive: true },
   { path: /^\/v1\/(?:backup-storage|credentials|data-backups|encryption|firewall|notify)$/ },
   { path: /^\/v1\/(?:use|traffic)$/, isStream: true },
   { path: new RegExp(`^/v1/units/${unit}$`), isSensitive: true },

@@ -99,13 +99,14 @@ async function assertAccepted(apply: Apply): Promise<void> {
 
 async function announceNextSync(apply: Apply): Promise<void> {
   const { request, project, plan } = apply;
-  // Syncs leave an undo alone.
-  if (request.undo !== undefined) return;
-  await printNextSyncNotes(apply, {
-    kind: request.destroy === true ? 'destroy-project' : 'apply',
+  const kind = request.undo === undefined ? 'apply' : 'undo';
+  const printing = printNextSyncNotes(apply, {
+    kind: request.destroy === true ? 'destroy-project' : kind,
     projects: [project],
     destroyed: plan.changes.filter(({ action }) => action === 'destroy').map(({ unit }) => unit),
   });
+  // An undo may be an emergency, so it does not fail for the lack of a note.
+  await (kind === 'undo' ? printing.catch(() => false) : printing);
 }
 
 async function ask(apply: Apply): Promise<void> {

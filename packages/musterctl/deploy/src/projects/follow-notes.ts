@@ -1,10 +1,10 @@
 import { nullIfUnsupported } from '@muster/client';
 import { escapeControls } from '@muster/core';
-import type { FollowStatusBody, ProjectsBody } from '@muster/protocol';
+import type { AttemptBody, FollowStatusBody, ProjectsBody } from '@muster/protocol';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 
 export interface ChangeByHand {
-  readonly kind: 'apply' | 'destroy-units' | 'destroy-project';
+  readonly kind: 'apply' | 'undo' | 'destroy-units' | 'destroy-project';
   readonly projects: readonly string[];
   /** The units that the change destroys. */
   readonly destroyed: readonly string[];
@@ -22,7 +22,7 @@ export async function printNextSyncNotes(
 }
 
 export function nextSyncNotes(projects: ProjectsBody['projects'], change: ChangeByHand): string[] {
-  return projects.flatMap(({ project, follows }) => {
+  return projects.flatMap(({ project, follows, attempt }) => {
     if (follows === undefined) return [];
     const { unit, timers, ref, url, stopped } = follows;
     const start = `${project} follows ${ref} of ${url}.`;
@@ -34,9 +34,18 @@ export function nextSyncNotes(projects: ProjectsBody['projects'], change: Change
         : `${start} Without ${ended} it gets no more commits, which is a problem until you run: musterctl unfollow ${project}`;
     }
     if (!isChanged) return [];
+    if (change.kind === 'undo') return `${start} ${effectOfUndo(project, unit, attempt)}`;
     const next = stopped ? `${stopped.why}. If syncs resume, the next one` : 'The next sync';
     return `${start} ${next} ${effectOfSync(follows, change)}`;
   });
+}
+
+/** @param attempt - absent beside an older musterd, which holds no commits */
+function effectOfUndo(project: string, unit: string, attempt: AttemptBody | undefined): string {
+  if (attempt === undefined)
+    return `The undo lasts until ${unit} finds a commit that changes the project, even one that is pushed already.`;
+  const commit = attempt.commit.slice(0, 7);
+  return `${unit} will hold ${commit} and all other commits from before this undo. A later commit that changes the project ends the undo, and so does: musterctl rollout retry ${project}`;
 }
 
 function effectOfSync(follows: FollowStatusBody, { kind }: ChangeByHand): string {

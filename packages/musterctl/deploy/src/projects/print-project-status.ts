@@ -9,6 +9,7 @@ import { labelAndEscape, machineCell, machineLabeler } from '@muster/cli-base/ou
 import { formatTable } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';
 import { fetchProblemLogs } from '@muster/cli-base/progress/problem-logs';
+import { attemptOutputLines } from './attempt-lines.ts';
 import { FailureLogCache } from './failure-logs.ts';
 import type { ProjectStatus, UnitGroupStatus } from './project-status.ts';
 import { projectUrlLine } from './project-urls.ts';
@@ -35,6 +36,7 @@ export async function printProjectStatus(
   const logs = new FailureLogCache(connect());
   const log = await logs.report({ ...rollout, units }, machineLabeler([]));
   if (log.length > 0) terminal.print(['', ...log].join('\n'));
+  for (const line of await attemptOutputLines(connect(), rollout.attempt)) terminal.print(line);
 }
 
 function projectStatusLines(

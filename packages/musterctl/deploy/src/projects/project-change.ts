@@ -11,6 +11,7 @@ import {
   selectDeployment,
 } from '@muster/project-files';
 import type {
+  BuildSettings,
   ComposeClusterFacts,
   DirectoryUnit,
   FileSystemReader,
@@ -163,7 +164,8 @@ export async function buildDesiredProject(
   const { ProjectBuild } = await import('@muster/artifacts/builds/project-build');
   // A sync would take the new output for the same commit to be a change by hand.
   const reuse = { rebuild: options.rebuild === true, allowsAnyOsRelease: origin !== undefined };
-  const request = { ...directory.build, project, units, ...reuse };
+  const settings = withCommitVariable(directory.build.settings, commit);
+  const request = { ...directory.build, settings, project, units, ...reuse };
   const build = await ProjectBuild.open(request, files);
   const unitsWithBuildKeys = async () => requestedUnits(await build.unitsWithKeys());
   const change = { ...(await bindProject(named, flags, files, build)), unitsWithBuildKeys };
@@ -174,6 +176,17 @@ export async function buildDesiredProject(
     return bindProject(named, flags, files, build);
   };
   return { ...change, build: run };
+}
+
+/**
+ * Gives the build `MUSTER_COMMIT` if `variables:` has that very name. As a part of the command it is
+ * in the key of the output, so each commit is built anew.
+ */
+function withCommitVariable(settings: BuildSettings, commit: Commit | null): BuildSettings {
+  if (commit === null || !settings.variables.includes('MUSTER_COMMIT')) return settings;
+  // A checkout may abbreviate the id to more digits than a sync, and both must get the same key.
+  const id = commit.id.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1');
+  return { ...settings, command: `export MUSTER_COMMIT=${id}; ${settings.command}` };
 }
 
 async function bindProject(

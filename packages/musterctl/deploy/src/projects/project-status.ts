@@ -52,6 +52,7 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
   );
   const groups = withMissingInstances(unitGroupStatuses(units, states), clusterProblems);
   const isDown = groups.some(({ isHealthy }) => !isHealthy);
+  const hasFailedCommit = ['refused', 'failed'].includes(rollout.attempt?.phase ?? '');
   return {
     project,
     rollout,
@@ -63,7 +64,8 @@ export async function fetchProjectStatus(client: ApiClient, project: string) {
     leftData: left.filter(({ unit }) => names.has(unit)),
     causes: clusterProblems,
     otherCauses: (problems?.total ?? 0) - clusterProblems.length - otherConsequences.length,
-    hasProblems: isDown || rollout.state === 'stuck' || clusterProblems.length > 0,
+    hasProblems:
+      isDown || hasFailedCommit || rollout.state === 'stuck' || clusterProblems.length > 0,
   };
 }
 

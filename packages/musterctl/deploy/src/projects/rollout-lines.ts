@@ -11,6 +11,7 @@ import { shorten } from '@muster/cli-base/output/plain-text';
 import { formatTable } from '@muster/cli-base/output/table';
 import type { TableCell } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';
+import { attemptLines } from './attempt-lines.ts';
 
 type Summary = ProjectsBody['projects'][number];
 type Source = Pick<Summary, 'origin' | 'subject' | 'restores'>;
@@ -114,6 +115,7 @@ export function rolloutSummaryLines(rollout: RolloutBody, now: number): string[]
           escapeControls,
         )
       : []),
+    ...attemptLines(rollout.attempt),
     ...(isAtomic === true ? ['  Atomic: the leader undoes it if a unit fails'] : []),
     ...(undoes
       ? [labelAndEscape(`  Undoes: revision ${undoes.number}, which has failed: ${undoes.why}`)]

@@ -1,5 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { backoffMs, formatTimeSpan, succeeds, tryOrNull } from '@muster/core';
+import { BuildInterruptedError } from '@muster/artifacts/builds/build-interrupted';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { DesiredProject } from '../projects/plan-project.ts';
 import { syncCacheFile } from './commit-cache.ts';
@@ -13,6 +14,9 @@ interface BuildFailure {
   readonly at: number;
   readonly message: string;
 }
+
+/** The build was not run, because it has just failed. */
+export class BuildPausedError extends CommandFailedError {}
 
 const firstDelayMs = 5 * 60_000;
 const maxDelayMs = 6 * 3_600_000;
@@ -33,7 +37,8 @@ export async function buildCommit(
     succeeds(() => rmSync(file));
     return built;
   } catch (error) {
-    if (!(error instanceof CommandFailedError) || signal.aborted) throw error;
+    const isInterrupted = signal.aborted || error instanceof BuildInterruptedError;
+    if (isInterrupted || !(error instanceof CommandFailedError)) throw error;
     const count = (readFailure(project, inputs)?.count ?? 0) + 1;
     const failure: BuildFailure = { inputs, count, at: Date.now(), message: error.message };
     succeeds(() => writeFileSync(file, JSON.stringify(failure), { mode: 0o600 }));
@@ -44,7 +49,7 @@ export async function buildCommit(
 /**
  * A timer starts a sync twice a minute, so the same inputs are fetched and built again only after a
  * growing delay. Until then the sync fails, which keeps its alert.
- * @throws {CommandFailedError}
+ * @throws {BuildPausedError}
  */
 export function throwIfBuildJustFailed(project: string, inputs: string): void {
   const failure = readFailure(project, inputs);
@@ -55,7 +60,9 @@ export function throwIfBuildJustFailed(project: string, inputs: string): void {
   // If the clock was set back, the wait could be endless.
   if (leftMs <= 0 || passedMs < 0) return;
   const left = formatTimeSpan(Math.ceil(leftMs / 60_000) * 60_000);
-  throw new CommandFailedError(`${message}. Without a new commit, it is built again in ${left}`);
+  throw new BuildPausedError(
+    `${message}. Without a new commit or "musterctl rollout retry ${project}", it is built again in ${left}`,
+  );
 }
 
 function failureFile(project: string): string | null {

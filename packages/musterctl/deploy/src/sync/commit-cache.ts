@@ -9,6 +9,9 @@ import type { CommitVariables } from './commit-variables.ts';
 export interface UnitsFromCommit {
   readonly commit: string;
   readonly subject?: string;
+  /** This and `committedAt` are absent in the cache of 0.6.0. */
+  readonly author?: string;
+  readonly committedAt?: number;
   readonly project: string;
   readonly units: NonNullable<ProjectApplyRequest['units']>;
   /** With `build:`, the units with the keys of the builds in place of their outputs. */

@@ -14,7 +14,7 @@ interface Sync {
   /** The projects as read before the fetch. */
   readonly projects: ProjectsBody['projects'];
   readonly head: Pick<RemoteHead, 'label'>;
-  readonly job: TimerJob | null;
+  readonly job: Pick<TimerJob, 'unit'> | null;
 }
 
 /** @throws {CommandFailedError} if another timer syncs the project, as they would undo each other */
@@ -59,8 +59,8 @@ export async function recordSource(
     follows.stopped === undefined &&
     (matches === undefined || matches === follows.revision) &&
     isDeepStrictEqual(follows, { ...follows, ...source });
-  // A variable has changed the units of an undone commit. With their new hash, any machine can tell
-  // later whether another commit changes the project, and so ends the undo.
+  // If the hash is new although nothing was applied, `isCommitUndone` has kept the commit back. The
+  // new hash replaces the stored one, so that a later commit with the same units stays undone too.
   const replaces = outcome !== 'applied' && synced !== hash ? synced : null;
   if (outcome !== 'applied' && isKnown && !replaces) return;
 

@@ -26,6 +26,9 @@ export interface GitSource extends TokenOptions {
 interface FetchedCommit {
   readonly id: string;
   readonly subject: string;
+  readonly author: string;
+  /** The commit date, in ms since the epoch. */
+  readonly committedAt: number;
   readonly tree: GitCommitFiles;
 }
 
@@ -153,17 +156,18 @@ export async function fetchCommit(
   await updateClone(git, source, head);
   const failure = `cannot read the commit of ${url}`;
   const shown = await git.run(
-    ['log', '-1', '--no-show-signature', '--format=%H%n%s', 'refs/sync^{commit}', '--'],
+    ['log', '-1', '--no-show-signature', '--format=%H%n%ct%n%an%n%s', 'refs/sync^{commit}', '--'],
     failure,
   );
-  const [id = '', subject = ''] = shown.split('\n');
+  const [id = '', seconds, author = '', subject = ''] = shown.split('\n');
   if (signed === true)
     await git.run(
       ['verify-commit', id],
       `commit ${id.slice(0, 7)} has no signature that git accepts here`,
     );
   const listing = await git.run(['ls-tree', '--full-tree', '-r', '-t', '-l', '-z', id], failure);
-  return { id, subject, tree: new GitCommitFiles(listing, git) };
+  const committedAt = Math.min(Number(seconds) * 1000 || 0, Number.MAX_SAFE_INTEGER);
+  return { id, subject, author, committedAt, tree: new GitCommitFiles(listing, git) };
 }
 
 /** @param listing - the output of `git ls-remote --symref`, which names the default branch */

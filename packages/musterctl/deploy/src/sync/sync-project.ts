@@ -1,6 +1,6 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { escapeControls, isCommitHeld, isCommitUndone } from '@muster/core';
 import { bundlesNamedIn } from '@muster/core/files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
@@ -28,13 +28,14 @@ import {
 import type { DesiredProject, FetchedPlan } from '../projects/plan-project.ts';
 import { buildDesiredProject, readDeployment, requestedUnits } from '../projects/project-change.ts';
 import type { PlanOptions } from '../projects/project-options.ts';
+import { AttemptRecorder } from './attempt-recorder.ts';
 import { buildCommit, throwIfBuildJustFailed } from './build-commit.ts';
 import { createWorkDirectory, releaseWorkDirectory } from './cached-clone.ts';
 import { CommitCache, hashUnits, hashWithoutHints } from './commit-cache.ts';
 import type { UnitsFromCommit } from './commit-cache.ts';
 import { commitSourceLocator } from './commit-listing.ts';
 import type { GitCommitFiles } from './commit-tree.ts';
-import { fingerprintVariables, isCommitUndone } from './commit-variables.ts';
+import { fingerprintVariables } from './commit-variables.ts';
 import { driftLines, detectDrift } from './drift.ts';
 import type { Drift } from './drift.ts';
 import { defaultTimeoutSeconds, Git } from './git.ts';
@@ -43,7 +44,7 @@ import { assertKeepsIgnoredFiles } from './ignored-files.ts';
 import { assertOnlySync, recordSource } from './record-source.ts';
 import { fetchCommit, resolveRemoteHead } from './source.ts';
 import type { GitSource, RemoteHead } from './source.ts';
-import { findOwnTimerJob } from './timer-job.ts';
+import { findOwnTimerJob, isRunByHand } from './timer-job.ts';
 import type { TimerJob } from './timer-job.ts';
 
 export interface SyncOptions extends PlanOptions, GitSource {
@@ -63,6 +64,7 @@ interface Sync extends CommandContext {
   readonly head: RemoteHead;
   /** Null for a sync by hand or from CI. */
   readonly job: TimerJob | null;
+  readonly attempt: AttemptRecorder;
 }
 
 /** The version of the cache format. */
@@ -96,7 +98,7 @@ async function syncOnce(context: CommandContext, options: SyncOptions): Promise<
   const client = context.connect();
   const job = await findOwnTimerJob(client);
   if (job?.isTrial) return context.terminal.printError('A trial restore does not follow git.');
-  const { projects } = await client.projects();
+  const known = await client.projects();
   assertFreshResponse(context);
   const directory = createWorkDirectory();
   try {
@@ -104,7 +106,13 @@ async function syncOnce(context: CommandContext, options: SyncOptions): Promise<
       const git = new Git(directory, signal, options.timeout, tokenLogin(options));
       context.terminal.progress('Fetching the commit');
       const head = await resolveRemoteHead(git, options);
-      return syncHead({ ...context, client, options, projects, signal, head, job }, git);
+      const attempt = new AttemptRecorder({ ...context, client, job, known, commit: head.id });
+      const { terminal } = attempt;
+      const sync = { ...context, terminal, client, options, signal, head, job, attempt };
+      await syncHead({ ...sync, projects: known.projects }, git).catch(async (error: unknown) => {
+        if (!signal.aborted) await attempt.fail(error);
+        throw error;
+      });
     });
   } finally {
     context.terminal.progress(null);
@@ -113,7 +121,7 @@ async function syncOnce(context: CommandContext, options: SyncOptions): Promise<
 }
 
 async function syncHead(sync: Sync, git: Git): Promise<void> {
-  const { options, terminal, connect, client, signal, head } = sync;
+  const { options, terminal, client, head, attempt } = sync;
   const { url, branch, tag, signed, path: paths = ['.'] } = options;
   const naming = [options.project, options.env, options.share, ...(options.profile ?? [])];
   const cacheKey = [cacheVersion, url, branch, tag, signed, paths, ...naming];
@@ -123,21 +131,56 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     last?.commit === head.id &&
     last.fingerprint === (await fingerprintVariables(sync, last.project, last.variables));
   const cached = isCurrent ? last : null;
-  if (cached !== null) assertOnlySync(sync, cached.project);
-  if (cached !== null && (await staysUndone(sync, cached)))
-    return report(sync, cached, skippedAfterUndo);
+  attempt.project = last?.project ?? (await expectedProject(sync));
   let drift: Drift | null = null;
-  if (cached !== null && isKnown(sync, cached)) {
-    drift = await readDrift(sync, cached);
-    if (!needsApply(drift, options) && !(await lacksBundles(client, cached)))
-      return report(sync, cached, { plan: null, drift });
+  if (cached !== null) {
+    attempt.describe(cached);
+    assertOnlySync(sync, cached.project);
+    if (await staysUndone(sync, cached)) return report(sync, cached, skippedAfterUndo);
+    if (isHeld(sync, cached)) return reportHeld(sync, cached);
+    if (isKnown(sync, cached) && !isRetried(sync)) {
+      drift = await readDrift(sync, cached);
+      if (!needsApply(drift, options) && !(await lacksBundles(client, cached)))
+        return report(sync, cached, { plan: null, drift });
+    }
+    if (!terminal.canPrompt && !isRunByHand())
+      throwIfBuildJustFailed(cached.project, buildInputsOf(sync, cached));
   }
-  if (cached !== null) throwIfBuildJustFailed(cached.project, buildInputsOf(sync, cached));
-  const { id, subject, tree } = await fetchCommit(git, options, head);
+  await attempt.fetching();
+  return fetchAndSync(sync, git, { lastRead, drift });
+}
+
+/**
+ * Returns the project for a commit whose files have not been read, and perhaps cannot be. Null if
+ * nothing names it, or if the sync has no timer and so records nothing.
+ */
+async function expectedProject({ client, options, projects, job }: Sync): Promise<string | null> {
+  if (job === null) return null;
+  const { project, env } = options;
+  if (project !== undefined) return env === undefined ? project : `${env}-${project}`;
+  const [followed, other] = projects.filter(
+    ({ follows }) => follows?.unit === job.unit && follows.stopped === undefined,
+  );
+  if (followed !== undefined) return other === undefined ? followed.project : null;
+  return (await client.version()).project ?? null;
+}
+
+async function fetchAndSync(
+  sync: Sync,
+  git: Git,
+  earlier: { lastRead: CommitCache; drift: Drift | null },
+): Promise<void> {
+  const { options, terminal, connect, client, signal, head, attempt } = sync;
+  const { path: paths = ['.'] } = options;
+  const { id, tree, ...details } = await fetchCommit(git, options, head);
+  const { subject } = details;
+  attempt.describe({ commit: id, ...details });
+  attempt.stepOnFailure = 'files-refused';
   try {
     const { role } = await client.version();
     const origin = commitSourceLocator(tree, git, role === 'deployer');
     const directory = await readDeployment(sync, paths, options, { tree, origin });
+    attempt.project = directory.project ?? attempt.project;
     // An older musterctl synced this commit without uploading files. With files it would look like a
     // new commit, and be applied again even if a user has undone it since.
     const isUnchanged = isKnown(sync, {
@@ -160,8 +203,8 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     await syncChange(
       sync,
       change,
-      { commit: id, subject, variables, fingerprint },
-      { tree, lastRead, drift },
+      { commit: id, ...details, variables, fingerprint },
+      { tree, ...earlier },
     );
   } catch (error) {
     if (isSchedulingPausedError(error)) throw error;
@@ -179,21 +222,39 @@ function isKnown({ projects }: Sync, { project, hash }: Pick<UnitsFromCommit, 'p
 /** Whether the units are new only because of their variables, and their commit has been undone. */
 async function staysUndone(sync: Sync, content: UnitsFromCommit): Promise<boolean> {
   const { project, commit, fingerprint } = content;
-  if (fingerprint === null || isKnown(sync, content)) return false;
+  if (fingerprint === null || isKnown(sync, content) || isRetried(sync)) return false;
   const stored = sync.projects.find((each) => each.project === project);
-  return stored !== undefined && isCommitUndone(sync.client, stored, commit);
+  if (stored === undefined || stored.restores === null) return false;
+  return isCommitUndone(commit, (await sync.client.revisions(project)).revisions, stored.follows);
+}
+
+/** Whether an undo holds a commit with new units. By hand, --commit and --force override that. */
+function isHeld(sync: Sync, content: UnitsFromCommit): boolean {
+  const { options, job, projects } = sync;
+  if (job === null && (options.commit !== undefined || options.force === true)) return false;
+  const { hold } = projects.find(({ project }) => project === content.project) ?? {};
+  return !isKnown(sync, content) && isCommitHeld(hold, content);
+}
+
+/** After `rollout retry`, a commit is applied even if it was undone. */
+function isRetried({ attempt }: Sync): boolean {
+  return attempt.before?.reason === 'retry';
 }
 
 /** The revision counts, because an apply by hand may have built what the sync could not. */
-function buildInputsOf({ projects }: Sync, { project, commit, hash }: UnitsFromCommit): string {
-  return `${commit} ${hash} ${projects.find((each) => each.project === project)?.number ?? 0}`;
+function buildInputsOf(
+  { projects, attempt }: Sync,
+  { project, commit, hash }: UnitsFromCommit,
+): string {
+  const number = projects.find((each) => each.project === project)?.number ?? 0;
+  return [commit, hash, number, attempt.before?.retries ?? 0].join(' ');
 }
 
 /** Builds and applies what a commit has, unless an earlier sync has applied it. */
 async function syncChange(
   sync: Sync,
   read: DesiredProject,
-  source: Pick<UnitsFromCommit, 'commit' | 'subject' | 'variables' | 'fingerprint'>,
+  source: Omit<UnitsFromCommit, 'project' | 'units' | 'inputs' | 'hash'>,
   {
     tree,
     lastRead,
@@ -209,21 +270,30 @@ async function syncChange(
     : hashUnits(inputs ?? units);
   const content = { ...source, project: read.project, units, hash, ...(inputs && { inputs }) };
   lastRead.save(content);
+  const { attempt } = sync;
+  attempt.stepOnFailure = null;
   assertOnlySync(sync, content.project);
   if (await staysUndone(sync, content)) return report(sync, content, skippedAfterUndo);
+  if (isHeld(sync, content)) return reportHeld(sync, content);
+  attempt.stepOnFailure = 'plan-refused';
 
   const drift = isKnown(sync, content) ? (earlier.drift ?? (await readDrift(sync, content))) : null;
-  if (isKnown(sync, content) && !needsApply(drift, sync.options)) {
+  if (isKnown(sync, content) && !isRetried(sync) && !needsApply(drift, sync.options)) {
     // Re-upload bundles that the cluster has lost, even if there is nothing to apply.
     await storeAfterBundleUpload(senderOf(sync), read.bundles, async () => {});
     return report(sync, content, { plan: null, drift });
   }
 
   // The output for a refused commit is not stored, so each sync would build it again.
-  if (read.build !== undefined)
+  let change = read;
+  if (read.build !== undefined) {
     throwIfRefused(sync, await fetchPlan(sync.terminal, sync.client, read, {}));
-  const change = await buildCommit(read, buildInputsOf(sync, content), sync.signal);
-  if (change !== read) lastRead.save({ ...content, units: change.request.units ?? [] });
+    change = await attempt.building(() =>
+      buildCommit(read, buildInputsOf(sync, content), sync.signal),
+    );
+    attempt.stepOnFailure = 'plan-refused';
+    lastRead.save({ ...content, units: change.request.units ?? [] });
+  }
   await report(sync, content, { plan: await apply(sync, change, content, tree), drift });
 }
 
@@ -302,7 +372,9 @@ async function report(
 ): Promise<void> {
   const { commit, project } = content;
   const comparison = drift === null || drift.cause === 'left' ? 'matches' : 'differs';
+  sync.attempt.stepOnFailure = null;
   await recordSource(sync, content, plan === null ? comparison : 'applied');
+  await sync.attempt.finish('applied');
 
   const result = plan?.hasChanges === true ? 'begun' : 'unchanged';
   const { terminal, client } = sync;
@@ -327,6 +399,24 @@ async function report(
     terminal.print(
       [`${noNews}, but the cluster differs from it:`, ...driftLines(drift)].join('\n'),
     );
+}
+
+/** The source is not recorded, because it names the last commit that a sync has accepted. */
+async function reportHeld(
+  { attempt, terminal, options: { output }, programName }: Sync,
+  { project, commit }: UnitsFromCommit,
+): Promise<void> {
+  await attempt.finish('held');
+  if (output !== 'text')
+    return printData(terminal, output, {
+      result: 'unchanged',
+      project,
+      commit,
+      ...skippedAfterUndo,
+    });
+  terminal.print(
+    `Commit ${commit.slice(0, 7)} is held, because it is from before the undo of ${project}. To deploy it: ${programName} rollout retry ${project}`,
+  );
 }
 
 /** Reports a stuck rollout. A sync does not wait for its rollout, so later syncs do this. */

@@ -6,6 +6,9 @@ import { tryOrNull } from '@muster/core';
 /** The service in which a sync runs, and which a timer of the cluster starts. */
 export interface TimerJob {
   readonly unit: string;
+  readonly machine: string;
+  /** systemd's id of this run. */
+  readonly invocationId: string;
   /** Whether the cluster comes from `restore --trial`. */
   readonly isTrial: boolean;
 }
@@ -14,6 +17,7 @@ interface ProcessFacts {
   readonly cgroups: string;
   readonly machineEnv: string;
   readonly isCi: boolean;
+  readonly invocationId: string;
 }
 
 /**
@@ -22,7 +26,7 @@ interface ProcessFacts {
  */
 export async function findOwnTimerJob(
   client: Pick<ApiClient, 'timers'>,
-  { cgroups, machineEnv, isCi }: ProcessFacts = readProcessFacts(),
+  { cgroups, machineEnv, isCi, invocationId }: ProcessFacts = readProcessFacts(),
 ): Promise<TimerJob | null> {
   // systemd puts "_" before a name that could be taken for a file of the kernel.
   const unit = /^\d+:(?:name=systemd)?:.*\/_?([^/\n]+\.service)$/m.exec(cgroups)?.[1];
@@ -30,7 +34,16 @@ export async function findOwnTimerJob(
   if (unit === undefined || machine === undefined || isCi) return null;
   const body = await client.timers().catch(nullIfUnsupported);
   const hasTimer = body?.timers.some((each) => each.activates === unit && each.machine === machine);
-  return hasTimer ? { unit, isTrial: /^MUSTER_TRIAL=/m.test(machineEnv) } : null;
+  return hasTimer
+    ? { unit, machine, invocationId, isTrial: /^MUSTER_TRIAL=/m.test(machineEnv) }
+    : null;
+}
+
+/** Whether this process was started by `musterctl run`, which shares the cache of the unit. */
+export function isRunByHand(
+  { cgroups }: Pick<ProcessFacts, 'cgroups'> = readProcessFacts(),
+): boolean {
+  return /\/muster-run-[^/\n]+\.service$/m.test(cgroups);
 }
 
 function readProcessFacts(): ProcessFacts {
@@ -39,6 +52,7 @@ function readProcessFacts(): ProcessFacts {
     machineEnv: readOrEmpty('/run/muster/machine.env'),
     // Runners set this variable. It matters for one that a timer starts.
     isCi: Boolean(process.env['CI']),
+    invocationId: process.env['INVOCATION_ID'] ?? '',
   };
 }
 

@@ -3,6 +3,7 @@ import { describeFollowedSource } from '@muster/core/browser';
 import { projectHealth, revisionSource } from '../model/project.ts';
 import type { Project } from '../model/project.ts';
 import { joinWithDots } from '../model/text.ts';
+import { Attempt } from '../parts/attempt.tsx';
 import { DataBackups } from '../parts/backups.tsx';
 import { SearchField } from '../parts/controls.tsx';
 import { usePage, useRightsOnProject, useRoutesDuringIngressProblem } from '../parts/hooks.ts';
@@ -48,6 +49,7 @@ function ProjectDetails({ of }: { of: Project }) {
         <Text of={joinWithDots(`revision ${number}: ${outcome}`, instances, revisionSource(of))} />
       </p>
       {of.follows && <FollowedSource of={of.follows} />}
+      {of.attempt && <Attempt of={of.attempt} />}
       {hasRoutes && <SiteLinks project={project} />}
       {state !== 'done' && (
         <section class={`rollout ${state}`}>

@@ -1,7 +1,7 @@
 import { unitNameOf } from '@muster/project-files';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { nullOnErrorCode } from '@muster/client';
+import { ApiError, nullOnErrorCode } from '@muster/client';
 import { projectNamePattern } from '@muster/core';
 import {
   CommandFailedError,
@@ -19,6 +19,11 @@ import type { Terminal } from '@muster/cli-base/output/terminal';
 import { createUnitReporter, waitTimeoutMs } from '@muster/cli-base/progress/change-options';
 import type { WaitOptions } from '@muster/cli-base/progress/poll-operation';
 import { applyProject, followRollout } from '@muster/deploy/projects/apply-project';
+import {
+  attemptLogLines,
+  attemptOutputLines,
+  firstAttemptLines,
+} from '@muster/deploy/projects/attempt-lines';
 import { FailureLogCache } from '@muster/deploy/projects/failure-logs';
 import { nullLineMapper } from '@muster/deploy/projects/located-plan';
 import { projectRequestFlags, withApplyOptions } from '@muster/deploy/projects/project-options';
@@ -64,6 +69,18 @@ export function defineRolloutVerb(rollout: Command, context: CommandContext): vo
       await printResult(body.revisions, () => revisionHistoryLines(body, styleOf(terminal)));
       assertFreshResponse(context);
     });
+  rollout
+    .command('log')
+    .description('show the build log and the error of the latest commit that a sync has found')
+    .argument('[name]', 'name of a project', parseProjectName)
+    .usage('[options] <name>')
+    .addOption(new Option('-l, --full').hideHelp())
+    .addOption(textFormatOption())
+    .action((project: string | undefined, options: ShowOptions) =>
+      project === undefined
+        ? showProjectNamed('log', context, options)
+        : showCommitLog(context, project, options),
+    );
   withApplyOptions(rollout.command('undo'))
     .description('roll back to the units of an earlier revision')
     .argument('<project>', 'name of a project', parseProjectName)
@@ -137,7 +154,11 @@ async function showRollout(
   { output, full = false }: ShowOptions,
 ): Promise<boolean> {
   const client = connect();
-  const body = await client.rollout(project);
+  const body = await client.rollout(project).catch(async (error: unknown) => {
+    if (error instanceof ApiError && error.code === 'not-found')
+      for (const line of await firstAttemptLines(client, project)) terminal.printError(line);
+    throw error;
+  });
   const runs = new FailureLogCache(client);
   const isDone = body.state === 'done';
   if (output !== 'text')
@@ -146,7 +167,20 @@ async function showRollout(
   terminal.print(rolloutLines(body, { ...styleOf(terminal), machineOf, isFull: full }).join('\n'));
   const failures = await runs.report(body, machineOf);
   if (failures.length > 0) terminal.print(['', ...failures].join('\n'));
+  for (const line of await attemptOutputLines(client, body.attempt)) terminal.print(line);
   return isDone;
+}
+
+async function showCommitLog(
+  { terminal, connect }: CommandContext,
+  project: string,
+  { output }: ShowOptions,
+): Promise<void> {
+  const body = await connect().attemptLog(project);
+  if (output !== 'text') return printData(terminal, output, body);
+  const lines = attemptLogLines(body);
+  if (lines.length > 0) terminal.print(lines.join('\n'));
+  else terminal.printError(`Commit ${body.commit.slice(0, 7)} has no output.`);
 }
 
 function styleOf({ hasColour }: Terminal): RolloutFormatOptions {
@@ -178,7 +212,11 @@ async function retryRollout(
     throw new CommandFailedError(
       `there is no ${mayBeProject ? `project ${target} and no ` : ''}unit ${name}`,
     );
-  const { result, revision, number, units, runAgain } = retry;
+  const { result, revision, number, units, runAgain, commit } = retry;
+  if (commit !== undefined && options.output === 'text')
+    terminal.print(`The next sync of ${name} tries commit ${commit.slice(0, 7)} again.`);
+  if (commit !== undefined && number === undefined)
+    return options.output === 'text' ? undefined : printData(terminal, options.output, retry);
   for (const job of runAgain) terminal.printError(`note: ${job} has Once=yes, and runs again.`);
   // Also wait if a retry is already running, so that repeating it does not succeed early.
   const isFollowed = options.block && (result === 'begun' || units.length > 0);

@@ -34,6 +34,7 @@ import { textFormatOption, printData } from '@muster/cli-base/output/print-data'
 import type { OutputOptions } from '@muster/cli-base/output/print-data';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { fetchProblemLogs } from '@muster/cli-base/progress/problem-logs';
+import { firstAttemptLines, undeployedCommitLines } from '@muster/deploy/projects/attempt-lines';
 import type { ProjectStatus } from '@muster/deploy/projects/project-status';
 import { followedProjectLine, unfinishedRolloutLine } from '@muster/deploy/projects/rollout-lines';
 import { describePendingUnit, describeMissingMachine } from '../../units/down-units.ts';
@@ -107,6 +108,7 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
       ...problemHeadlines(problems?.causes ?? []),
       ...summary,
       ...followed.map(followedProjectLine),
+      ...undeployedCommitLines(projects),
       ...rollouts.map(unfinishedRolloutLine),
       ...(updates === null ? [] : rebootStatusLines(updates)),
       ...dataBackupLines(dataBackups, Date.now()),
@@ -188,7 +190,7 @@ async function showUnits(context: CommandContext, args: string[], options: Optio
     const missing = selection.missing.filter((name) =>
       machines.every(({ argument }) => unitNameOf(argument) !== name),
     );
-    for (const name of missing) context.terminal.printError(`Unit ${name} does not exist.`);
+    for (const name of missing) await printMissing(context, name);
     statuses = missing.map(() => unknownStatus(context));
     if (output === 'text') statuses.push(...(await showStatus(context, selection, options)));
     else await showData(context, selection, machines);
@@ -208,6 +210,13 @@ async function showUnits(context: CommandContext, args: string[], options: Optio
   }
   const worst = Math.max(0, ...statuses);
   if (worst !== 0) throw new ExitStatusError(exitCode ? exitStatus.needsAttention : worst);
+}
+
+/** The name may be that of a project whose first commit is not deployed. */
+async function printMissing({ terminal, connect, programName }: CommandContext, name: string) {
+  const project = name.replace(/\.service$/, '');
+  const lines = programName === 'fleetctl' ? [] : await firstAttemptLines(connect(), project);
+  terminal.printError(lines.join('\n') || `Unit ${name} does not exist.`);
 }
 
 async function selectMachines(
