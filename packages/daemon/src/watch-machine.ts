@@ -35,10 +35,12 @@ interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
 
 /** Publishes problems with this machine's disks, backups, clock, address and ufw, until the signal aborts. */
 export async function watchMachineProblems(
-  { running, registry, knownStore, leaseStore, status, clock, log }: DaemonContext,
-  { api, agent, notes, member, health, updateMachine }: WatchOptions,
+  context: DaemonContext,
+  options: WatchOptions,
   signal: AbortSignal,
 ): Promise<void> {
+  const { running, registry, knownStore, leaseStore, status, clock, log } = context;
+  const { api, agent, member, health, updateMachine } = options;
   const disks = {
     directories: [running.config.state, running.config.runtime],
     onProblem: (diskProblem: string | undefined) => updateMachine({ diskProblem }),
@@ -71,18 +73,10 @@ export async function watchMachineProblems(
     watchClockSkew({ ...time, clock, log }, signal),
   ];
   if (running.config.agent.manager === 'system') {
-    const shared = { clock, log, onChange: updateMachine };
-    const openView = () => registry.units.cluster();
-    const backups = new BackupSupervisor({ ...shared, machine: running.machine.id, openView });
-    const copies = new DataCopyReporter({
-      machine: () => running.machine,
-      units: registry.units,
-      notedPins: () => notes?.pins ?? [],
-      unitData: data.unitData,
-      clock,
-      log,
-    });
-    watches.push(watchUfw(shared, signal), backups.run(signal), copies.run(signal));
+    watches.push(
+      watchUfw({ clock, log, onChange: updateMachine }, signal),
+      ...watchUnitData(context, options, signal),
+    );
   }
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {
@@ -102,6 +96,30 @@ export async function watchMachineProblems(
   }
   // A hanging disk or etcd must not delay musterd's stop.
   await Promise.race([...watches, untilAborted(signal)]);
+}
+
+/** Supervises the backups of this machine's units, and reports the copies of their data. */
+function watchUnitData(
+  { running, registry, clock, log }: DaemonContext,
+  { agent, notes, updateMachine }: WatchOptions,
+  signal: AbortSignal,
+): Promise<void>[] {
+  const backups = new BackupSupervisor({
+    machine: running.machine.id,
+    openView: () => registry.units.cluster(),
+    onChange: updateMachine,
+    clock,
+    log,
+  });
+  const copies = new DataCopyReporter({
+    machine: () => running.machine,
+    units: registry.units,
+    notedPins: () => notes?.pins ?? [],
+    unitData: () => agent?.unitData() ?? new Map(),
+    clock,
+    log,
+  });
+  return [backups.run(signal), copies.run(signal)];
 }
 
 async function publishDiskUse(running: DaemonContext['running'], update: MachineRecordUpdater) {
