@@ -197,13 +197,14 @@ describe('over http', () => {
   });
 
   test('a token follows no redirect', async () => {
-    const other = await listen(serveGit);
+    const serveOther = jest.fn(serveGit);
+    const other = await listen(serveOther);
     const url = await listen((req, res) => {
       if (loginOf(req, res) === null) return;
       res.writeHead(302, { Location: new URL(req.url ?? '', other).href }).end();
     });
     expect(await sync('--token-file=token', url)).toMatchObject(failure('follows no redirect'));
-    expect(logins).toEqual([]);
+    expect(serveOther).not.toHaveBeenCalled();
   });
 
   test('no refs of pull requests are listed, and a new default branch is noticed', async () => {

@@ -51,7 +51,7 @@ export function tokenLogin(options: TokenOptions & { readonly url: string }): Gi
       // This turns off the user's helpers, which would store the token.
       'credential.helper=',
       `credential.${origin}.helper=${credentialHelper}`,
-      // git reuses its connection's login after a redirect, even for another server.
+      // Whether a login is passed on after a redirect would depend on the versions of git and curl.
       'http.followRedirects=false',
     ],
     env: { MUSTER_GIT_USER: tokenUser ?? defaultUser, MUSTER_GIT_TOKEN_FILE: resolve(tokenFile) },
