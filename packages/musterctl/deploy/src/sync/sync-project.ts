@@ -141,7 +141,7 @@ async function syncHead(sync: Sync, git: Git): Promise<void> {
     if (isKnown(sync, cached) && !isRetried(sync)) {
       drift = await readDrift(sync, cached);
       if (!needsApply(drift, options) && !(await lacksBundles(client, cached)))
-        return report(sync, cached, { plan: null, drift });
+        return report(sync, cached, { plan: null, drift, isQuiet: sync.job !== null });
     }
     if (!terminal.canPrompt && !isRunByHand())
       throwIfBuildJustFailed(cached.project, buildInputsOf(sync, cached));
@@ -361,6 +361,8 @@ interface Outcome {
   readonly plan: PlanWithLocations | null;
   /** The drift before this sync. Null if there was none, or if the commit has new units. */
   readonly drift: Drift | null;
+  /** A timer would repeat "Nothing new" in the journal twice a minute. */
+  readonly isQuiet?: boolean;
 }
 
 const skippedAfterUndo: Outcome = { plan: null, drift: { cause: 'undo', units: [] } };
@@ -368,7 +370,7 @@ const skippedAfterUndo: Outcome = { plan: null, drift: { cause: 'undo', units: [
 async function report(
   sync: Sync,
   content: UnitsFromCommit,
-  { plan, drift }: Outcome,
+  { plan, drift, isQuiet }: Outcome,
 ): Promise<void> {
   const { commit, project } = content;
   const comparison = drift === null || drift.cause === 'left' ? 'matches' : 'differs';
@@ -392,6 +394,7 @@ async function report(
       terminal.print(`Revision ${plan.number} of ${project} is being rolled out.`);
     return;
   }
+  if (isQuiet && drift === null) return;
   const noNews = `Nothing new for ${project} in ${commit.slice(0, 7)}`;
   if (drift === null) terminal.print(`${noNews}.`);
   else if (drift.cause === 'undo') terminal.print(`${noNews}: the undo stays.`);
