@@ -66,7 +66,8 @@ async function run(digit: string, { isDeployer = false, isOldDaemon = false } = 
     },
     attemptLog: () => log(isDeployer),
   };
-  const { machine = '', invocationId } = state ?? {};
+  if (state === undefined) throw new Error('the sync has no state');
+  const { machine, invocationId } = state;
   const recorder = new AttemptRecorder({
     client,
     terminal: { printError: (line: string) => void warnings.push(line) } as Terminal,

@@ -69,18 +69,7 @@ export function defineRolloutVerb(rollout: Command, context: CommandContext): vo
       await printResult(body.revisions, () => revisionHistoryLines(body, styleOf(terminal)));
       assertFreshResponse(context);
     });
-  rollout
-    .command('log')
-    .description('show the build log and the error of the latest commit that a sync has found')
-    .argument('[name]', 'name of a project', parseProjectName)
-    .usage('[options] <name>')
-    .addOption(new Option('-l, --full').hideHelp())
-    .addOption(textFormatOption())
-    .action((project: string | undefined, options: ShowOptions) =>
-      project === undefined
-        ? showProjectNamed('log', context, options)
-        : showCommitLog(context, project, options),
-    );
+  defineLog(rollout.command('log'), context);
   withApplyOptions(rollout.command('undo'))
     .description('roll back to the units of an earlier revision')
     .argument('<project>', 'name of a project', parseProjectName)
@@ -104,6 +93,20 @@ export function defineRolloutVerb(rollout: Command, context: CommandContext): vo
         : retryRollout(context, name, options),
     );
   defineWait(rollout.command('wait'), context);
+}
+
+function defineLog(log: Command, context: CommandContext): void {
+  log
+    .description('show the build log and the error of the latest commit that a sync has found')
+    .argument('[name]', 'name of a project', parseProjectName)
+    .usage('[options] <name>')
+    .addOption(new Option('-l, --full').hideHelp())
+    .addOption(textFormatOption())
+    .action((project: string | undefined, options: ShowOptions) =>
+      project === undefined
+        ? showProjectNamed('log', context, options)
+        : showCommitLog(context, project, options),
+    );
 }
 
 function defineWait(wait: Command, context: CommandContext): void {
