@@ -198,8 +198,8 @@ test('a worker changes nothing for anybody, and says where to go', async () => {
   const others = (await allowed(kim, worker)).filter((line) => !line.startsWith('GET'));
   expect(others).toEqual([
     'DELETE /v1/local/previews/{project}',
-    'DELETE /v1/local/units/{name}/data-copy',
     'DELETE /v1/local/runs',
+    'DELETE /v1/local/units/{name}/data-copy',
     'POST /v1/journal',
     'POST /v1/local/connections',
     'POST /v1/local/images',

@@ -73,10 +73,8 @@ export async function watchMachineProblems(
     watchClockSkew({ ...time, clock, log }, signal),
   ];
   if (running.config.agent.manager === 'system') {
-    watches.push(
-      watchUfw({ clock, log, onChange: updateMachine }, signal),
-      ...watchUnitData(context, options, signal),
-    );
+    watches.push(watchUfw({ clock, log, onChange: updateMachine }, signal));
+    watches.push(...watchUnitData(context, options, signal));
   }
   const { membership } = running.config;
   if (membership !== undefined && membership.address !== null) {
