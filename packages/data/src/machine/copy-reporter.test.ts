@@ -1,5 +1,6 @@
 import type { ClusterSnapshot, MachineData, StickyPin } from '@muster/core';
 import { DataCopyReporter } from './copy-reporter.ts';
+import type { WatchedDirectory } from './local-copies.ts';
 
 const [unit, db] = ['db.service', '/var/lib/db'];
 const moved = `${db}.moved-20270101T120000Z`;
@@ -16,11 +17,19 @@ function openMachine() {
     files,
     pins,
     machineData,
+    dataOperations: new Map<string, object>(),
   };
-  const view = { snapshot: () => snapshot as unknown as ClusterSnapshot, atLeast: async () => {} };
+  const view = {
+    snapshot: () => snapshot as unknown as ClusterSnapshot,
+    atLeast: async () => {},
+    refresh: async () => {},
+  };
   const machine = {
     paths: [db],
     isRunning: true,
+    hasHadUnit: true,
+    lockedAt: null as number | null,
+    operations: snapshot.dataOperations,
     calls: [] as string[],
     pinTo: (id: string) => pins.set(unit, { unit, machine: id, modRevision: 1 }),
     stored: () =>
@@ -30,9 +39,20 @@ function openMachine() {
   const options = {
     clock: { now: () => 5, monotonic: () => 0 },
     machine: () => ({ id: 'a', hostname: 'a' }),
-    notedPins: () => [...pins.values()].map((pin) => ({ unit, machine: pin.machine, revision: 1 })),
+    lockedAt: () => machine.lockedAt,
+    notedPins: () =>
+      [...(machine.hasHadUnit ? pins.values() : [])].map((pin) => ({
+        unit,
+        machine: pin.machine,
+        revision: 1,
+      })),
     unitData: () => new Map(machine.isRunning ? [[unit, [db]]] : []),
-    find: () => machine.paths.map((path) => ({ unit, directory: db, path })),
+    find: ({ moveId }: WatchedDirectory) =>
+      (machine.hasHadUnit || moveId === 'id' ? machine.paths : []).map((path) => ({
+        unit,
+        directory: db,
+        path,
+      })),
     measure: async () => {
       machine.calls.push('measure');
       return { at: 5, bytes: 7, writtenAt: 3 };
@@ -60,6 +80,21 @@ test('a machine that never had a sticky unit neither reads the cluster nor write
   const machine = openMachine();
   await machine.start().check();
   expect(machine.calls).toEqual([]);
+});
+
+test('the target of a move reports its copy, although the pin has never arrived', async () => {
+  const machine = Object.assign(openMachine(), { hasHadUnit: false, isRunning: false });
+  machine.pinTo('b');
+  machine.paths = [];
+  const reporter = machine.start();
+  await reporter.check();
+
+  machine.operations.set(unit, { kind: 'move', id: 'id', unit, to: 'a' });
+  machine.lockedAt = 1;
+  await reporter.check();
+  machine.paths = [db];
+  await reporter.check();
+  expect(machine.stored()).toEqual([[db, 7]]);
 });
 
 test('a copy is measured once, even across a restart, and its record goes with it', async () => {

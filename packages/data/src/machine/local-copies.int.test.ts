@@ -70,6 +70,20 @@ test('finds directories, images and volumes, but no links and no names that a us
   expect(find(volume, 'pinned')).toContain(volume);
 });
 
+test('on the target of a move, only a directory that the move has verified counts', () => {
+  const watched = {
+    unit: 'db.service',
+    units: [],
+    directory: db,
+    use: 'left',
+    moveId: stamp,
+  } as const;
+  write(`${db}/file`, 'x');
+  expect(findDirectories(watched, root)).toEqual([]);
+  write(`/var/lib/.muster-move-db/${stamp}`, 'a digest');
+  expect(findDirectories(watched, root)).toMatchObject([{ path: db }]);
+});
+
 test('the data of a restore are incomplete until they are synced, also under a new name', () => {
   write('/var/lib/.muster-restore-db/data/file', 'a dump that is not loaded');
   restore('install', db);

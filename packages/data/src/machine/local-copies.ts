@@ -22,6 +22,8 @@ export interface WatchedDirectory {
   readonly directory: string;
   /** `former` is a directory that no unit names any more, so only its renamed copies count. */
   readonly use: 'pinned' | 'left' | 'former';
+  /** Set if the unit was never here. Only a copy that this move has made counts then. */
+  readonly moveId?: string;
 }
 
 /**
@@ -30,11 +32,15 @@ export interface WatchedDirectory {
  * @param root - is put before all paths that are read
  */
 export function findDirectories(watched: WatchedDirectory, root = ''): FoundDirectory[] {
-  const { unit, directory } = watched;
+  const { unit, directory, moveId } = watched;
   const [, storage, volume] = volumePattern.exec(directory) ?? [];
   const privatePath = directory.replace('/var/lib', '$&/private');
   const usualPaths = volume === undefined ? [directory, privatePath] : [directory];
   const stems = volume === undefined ? usualPaths : [directory, `${storage}/${volume}`];
+  // See `staged_digest_file` in move.sh.
+  const hasDigest = (path: string): boolean =>
+    existsSync(`${root}${dirname(path)}/.muster-move-${basename(path)}/${moveId}`);
+  if (moveId !== undefined && !usualPaths.some(hasDigest)) return [];
 
   const live = usualPaths
     .filter((path) => hasLiveData(root + path, watched.use))
@@ -50,6 +56,11 @@ export function findDirectories(watched: WatchedDirectory, root = ''): FoundDire
     ...found,
     ...(isIncomplete && { isIncomplete }),
   }));
+}
+
+/** Returns when a move, restore or removal has last begun since the boot. See locks.sh. */
+export function lastLockTime(): number | null {
+  return statsOf('/run/muster-move.lock')?.mtimeMs ?? null;
 }
 
 function renamedPathsOf(stem: string, root: string): string[] {
