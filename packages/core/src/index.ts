@@ -762,6 +762,7 @@ export {
   allDataCopies,
   dataCopiesOf,
   dataCopyKinds,
+  doubtAboutPresentData,
   goBackCommand,
   keptDirectoriesOf,
   removeCopyCommand,

@@ -181,3 +181,21 @@ test('a full disk names the copies on it', async () => {
   await caughtUp();
   expect(JSON.stringify(await client.problems())).toContain(`data remove-copy ${db} a:${moved}`);
 });
+
+test('a copy that may be the only complete one says so, and a full disk does not name it', async () => {
+  const doubt = async () => (await client.dataCopies())?.copies[0]?.doubt;
+  await store({ snapshotAt: 4000 });
+  addMachine(here, { diskProblem: 'no space left' });
+  expect(await doubt()).toBeNull();
+
+  await report(other, [''], { isIncomplete: true });
+  expect(await doubt()).toBe('b has reported no complete data of db.service');
+  await report(other, [replaced]);
+  expect(await doubt()).toBe('b has reported no complete data of db.service');
+
+  await report(other, ['']);
+  await api.cluster.removeMachine(other);
+  await caughtUp();
+  expect(await doubt()).toBe('the present data of db.service are on b, which is down');
+  expect(JSON.stringify(await client.problems())).not.toContain('remove-copy');
+});

@@ -16,6 +16,7 @@ import {
   currentBackupFaults,
   currentFactsOf,
   dataOutside,
+  doubtAboutPresentData,
   mergeTimerHistory,
   stoppedForBackup,
   unitsTiedTo,
@@ -225,7 +226,8 @@ function renderCopies(snapshot: ClusterSnapshot, now: number): DataCopiesBody {
     // The advice leaves out a copy that cannot be used now, and with it what the records say about it.
     const advice = wayBackOf(snapshot, unit, now).find((step) => step.copy === id)?.text;
     const price = `${advice ?? 'Going back to it loses what was written elsewhere'}.`;
-    return { unit, id, kind, machine, hostname, ...state, paths, writtenAt, bytes, price };
+    const doubt = copy.isComplete ? doubtAboutPresentData(snapshot, unit) : null;
+    return { unit, id, kind, machine, hostname, ...state, paths, writtenAt, bytes, price, doubt };
   });
   const snapshots = [...new Set(copies.map(({ unit }) => unit))].flatMap((unit) => {
     const latest = defaultSnapshotOf(snapshot, unit, now);

@@ -79,6 +79,28 @@ export function allDataCopies(snapshot: ClusterSnapshot): DataCopy[] {
   ];
 }
 
+/** Says why the copies of a unit's data may be the only complete ones. Null if nothing suggests it. */
+export function doubtAboutPresentData(snapshot: ClusterSnapshot, unit: string): string | null {
+  const { pins, machines, machineData } = snapshot;
+  const units = unitsTiedTo(snapshot, unit);
+  const pin = [unit, ...units].map((name) => pins.get(name)).find(Boolean);
+  if (pin === undefined) return `${unit} is pinned to no machine`;
+
+  const record = machineData.get(pin.machine);
+  const home = machines.get(pin.machine);
+  const hostname = home?.hostname ?? record?.hostname ?? pin.machine;
+  if (home?.awaySince !== null)
+    return `the present data of ${unit} are on ${hostname}, which is down`;
+  if (home.uncheckedStarts?.some((start) => units.includes(start.unit)))
+    return `${unit} may have started empty on ${hostname}`;
+
+  const live = (record?.directories ?? []).filter(
+    (found) => units.includes(found.unit) && found.path === found.directory,
+  );
+  const isIntact = live.length > 0 && !live.some(({ isIncomplete }) => isIncomplete);
+  return isIntact ? null : `${hostname} has reported no complete data of ${unit}`;
+}
+
 /** Returns the directories that moves and restores of a unit act on, also after it is destroyed. */
 export function keptDirectoriesOf(snapshot: ClusterSnapshot, unit: string): string[] {
   if (!snapshot.units.has(unit))

@@ -1,4 +1,10 @@
-import { allDataCopies, dataCopiesOf, goBackCommand, removeCopyCommand } from '../data/copies.ts';
+import {
+  allDataCopies,
+  dataCopiesOf,
+  doubtAboutPresentData,
+  goBackCommand,
+  removeCopyCommand,
+} from '../data/copies.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { effectiveDataOperation } from '../model/data-operation.ts';
 import { formatBytes } from '../text/quantities.ts';
@@ -17,6 +23,9 @@ export const findNewerDataCopies: ProblemFinder = (evidence) => {
       effectiveDataOperation(latest);
     const hasReplacedData = result === 'done' || hasStartFailed === true;
     if (kind !== 'restore' || phase !== 'over' || !hasReplacedData) return [];
+
+    // The remedy offers to delete the copy, which may now be the only one.
+    if (doubtAboutPresentData(snapshot, unit) !== null) return [];
 
     const [what, since] = isUndo ? ['older data', 0] : ['a snapshot', snapshotAt ?? 0];
     return dataCopiesOf(snapshot, unit)
@@ -50,6 +59,7 @@ export function withCopiesOnDisk(find: ProblemFinder): ProblemFinder {
 function removalSteps(snapshot: ClusterSnapshot, machine: string | undefined): string[] {
   const copies = allDataCopies(snapshot)
     .filter((copy) => copy.machine === machine && copy.bytes !== null)
+    .filter((copy) => !copy.isComplete || doubtAboutPresentData(snapshot, copy.unit) === null)
     .sort((a, b) => (b.bytes ?? 0) - (a.bytes ?? 0));
   const steps = copies.slice(0, maxNamedCopies).map((copy) => {
     const size = formatBytes(copy.bytes ?? 0);

@@ -220,6 +220,9 @@ const dataCopy = namedObject('DataCopy', {
   writtenAt: nullableUint('When it was last modified, in ms since the epoch, once it is measured.'),
   bytes: nullableUint('Its size on disk, once it is measured.'),
   price: Type.String({ description: 'A sentence that says what going back to it gives up.' }),
+  doubt: nullableString(
+    'Why it may be the only complete copy, as when the machine with the present data is down.',
+  ),
 });
 
 export const dataCopiesResponse = snapshotResponse('DataCopies', {

@@ -96,6 +96,10 @@ export async function removeCopy(
   const { terminal } = context;
   const copy = await findCopy(context, named);
   terminal.printError(escapeControls(describe(copy)));
+  if (copy.doubt !== null)
+    terminal.printError(
+      escapeControls(`warning: it may be the only complete copy, because ${copy.doubt}`),
+    );
   await confirm(terminal, options, 'Delete this copy? That cannot be undone.');
 
   await context.connect().removeDataCopy(copy.unit, copy.id);
