@@ -763,9 +763,7 @@ export {
   dataCopiesOf,
   dataCopyKinds,
   doubtAboutPresentData,
-  goBackCommand,
   keptDirectoriesOf,
-  removeCopyCommand,
   unitUsingPath,
 } from './data/copies.ts';
 export type { DataCopy } from './data/copies.ts';
@@ -781,7 +779,6 @@ export type { DataPrice, WayBackStep } from './data/way-back.ts';
 export { dataStateOf, dataStateRules, latestDataOperationOf } from './data/undo-rules.ts';
 export { backupUnitsOf } from './data/backup-names.ts';
 export { defaultSnapshotOf } from './data/default-snapshot.ts';
-export type { DefaultSnapshot } from './data/default-snapshot.ts';
 export type { NewerSnapshot, SnapshotRef, SnapshotSummary } from './model/timer.ts';
 export { splitDataWarnings } from './data/split-data.ts';
 export { backupGroupsOf, isBeingRestored, unitsNeededForRestores } from './data/backup-groups.ts';

@@ -12,8 +12,6 @@ import {
   unitsTiedTo,
 } from './directories.ts';
 
-export { goBackCommand, removeCopyCommand } from '../model/data-copy.ts';
-
 /**
  * - `moved`: a move has renamed it on the machine that the unit has left.
  * - `replaced`: a restore, or going back to other data, has set it aside.
@@ -86,19 +84,30 @@ export function doubtAboutPresentData(snapshot: ClusterSnapshot, unit: string): 
   const pin = [unit, ...units].map((name) => pins.get(name)).find(Boolean);
   if (pin === undefined) return `${unit} is pinned to no machine`;
 
-  const record = machineData.get(pin.machine);
   const home = machines.get(pin.machine);
-  const hostname = home?.hostname ?? record?.hostname ?? pin.machine;
+  const hostname = home?.hostname ?? machineData.get(pin.machine)?.hostname ?? pin.machine;
   if (home?.awaySince !== null)
     return `the present data of ${unit} are on ${hostname}, which is down`;
   if (home.uncheckedStarts?.some((start) => units.includes(start.unit)))
     return `${unit} may have started empty on ${hostname}`;
 
-  const live = (record?.directories ?? []).filter(
-    (found) => units.includes(found.unit) && found.path === found.directory,
+  if (hasIntactData(snapshot, pin.machine, units) === true) return null;
+  return `${hostname} has reported no complete data of ${unit}`;
+}
+
+/** Whether a machine has reported complete data under their usual names. Null if it has no report. */
+export function hasIntactData(
+  { machineData }: ClusterSnapshot,
+  machine: string,
+  units: readonly string[],
+): boolean | null {
+  const found = machineData.get(machine)?.directories;
+  const live = found?.filter(
+    ({ unit, path, directory }) => units.includes(unit) && path === directory,
   );
-  const isIntact = live.length > 0 && !live.some(({ isIncomplete }) => isIncomplete);
-  return isIntact ? null : `${hostname} has reported no complete data of ${unit}`;
+  return live === undefined
+    ? null
+    : live.length > 0 && !live.some(({ isIncomplete }) => isIncomplete);
 }
 
 /** Returns the directories that moves and restores of a unit act on, also after it is destroyed. */

@@ -4,7 +4,7 @@ import { mergeTimerHistory } from '../unit-facts/timer-history.ts';
 import { backupUnitsOf } from './backup-names.ts';
 
 /** What the cluster knows about the snapshot that `data restore` takes without `--snapshot`. */
-export type DefaultSnapshot =
+type DefaultSnapshot =
   | (SnapshotRef & {
       readonly kind: 'known';
       /** The latest of the snapshots that a restore passes over. */

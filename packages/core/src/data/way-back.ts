@@ -1,4 +1,5 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { goBackCommand } from '../model/data-copy.ts';
 import {
   canCancelDataOperation,
   canUndoDataRestore,
@@ -8,7 +9,7 @@ import {
 } from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import { hasBackupStorage } from './backup-job.ts';
-import { dataCopiesOf, goBackCommand } from './copies.ts';
+import { dataCopiesOf, hasIntactData } from './copies.ts';
 import type { DataCopy } from './copies.ts';
 import { defaultSnapshotOf } from './default-snapshot.ts';
 import { currentFactsOf } from './directories.ts';
@@ -162,21 +163,6 @@ function stepsToKeepData(snapshot: ClusterSnapshot, operation: DataOperation): W
   ];
   const text = `Staying with the data on ${home.hostname} loses nothing`;
   return [{ code: 'keep-data', command: commands.join(' && '), price: noLoss, text }];
-}
-
-/** Whether a machine has reported complete data under their usual names. Null if it has no report. */
-function hasIntactData(
-  { machineData }: ClusterSnapshot,
-  machine: string,
-  units: readonly string[],
-): boolean | null {
-  const found = machineData.get(machine)?.directories;
-  const live = found?.filter(
-    ({ unit, path, directory }) => units.includes(unit) && path === directory,
-  );
-  return live === undefined
-    ? null
-    : live.length > 0 && !live.some(({ isIncomplete }) => isIncomplete);
 }
 
 function stepsToUndo(snapshot: ClusterSnapshot, operation: DataOperation): WayBackStep[] {

@@ -1,11 +1,6 @@
-import {
-  allDataCopies,
-  dataCopiesOf,
-  doubtAboutPresentData,
-  goBackCommand,
-  removeCopyCommand,
-} from '../data/copies.ts';
+import { allDataCopies, dataCopiesOf, doubtAboutPresentData } from '../data/copies.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { goBackCommand, removeCopyCommand } from '../model/data-copy.ts';
 import { effectiveDataOperation } from '../model/data-operation.ts';
 import { formatBytes } from '../text/quantities.ts';
 import { isRecent } from './finding.ts';
