@@ -70,6 +70,8 @@ test.each([
   [true, 'job-failed', 'sync.service', factsOf({ phase: 'building' }, { isOpen: true })],
   [false, 'job-failed', 'sync.service', factsOf({ phase: 'deployed' })],
   [false, 'job-failed', 'sync.service', factsOf({ phase: 'waiting', reason: 'interrupted' })],
+  [true, 'job-failed', 'sync.service', factsOf({ phase: 'failed', number: 2, since: 200 })],
+  [false, 'job-failed', 'sync.service', factsOf({ phase: 'failed', number: 2, since: 50 })],
   [false, 'job-hanging', 'sync.service', factsOf(broken)],
   [true, 'unit-failed', 'web.service', stuck('failed')],
   [false, 'unit-failed', 'web.service', factsOf(broken)],
@@ -77,6 +79,6 @@ test.each([
   [false, 'unit-failed', 'job.service', stuck('failed')],
   [false, 'machine-absent', 'web.service', stuck('failed')],
 ])('it is %s that the commit covers %s of %s (%#)', (isCovered, code, unit, facts) => {
-  const problem = { code, key: code, title: '', why: '', units: [unit] };
+  const problem = { code, key: code, title: '', why: '', units: [unit], since: 100 };
   expect(isCoveredByCommit(problem, facts)).toBe(isCovered);
 });

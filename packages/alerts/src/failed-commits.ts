@@ -91,15 +91,21 @@ export function isCoveredByCommit(problem: ClusterProblem, facts: CommitFacts): 
   if (project === attempt.project && code.startsWith('commit-')) return true;
   if (project === attempt.project && code === 'rollout-stuck') return rollout !== undefined;
   if (!/^(unit-|job-failed|change-failed)/.test(code) || units.length === 0) return false;
-  if (units.includes(attempt.unit)) return code.endsWith('-failed') && hasSyncFailedOnCommit(facts);
+  if (units.includes(attempt.unit))
+    return code.endsWith('-failed') && hasSyncFailedOnCommit(problem, facts);
   const covered = unitsOfFailure(facts);
   return units.every((unit) => covered.includes(unit));
 }
 
 /** The job counts as failed until a run ends well, and so also while it builds the correction. */
-function hasSyncFailedOnCommit({ attempt, isOpen }: CommitFacts): boolean {
+function hasSyncFailedOnCommit(
+  { since }: ClusterProblem,
+  { attempt, isOpen }: CommitFacts,
+): boolean {
   const { phase, reason, lastFailure } = attempt;
   if (lastFailure !== undefined) return true;
+  // A failed run can still be reported for a while after a later one has applied a commit.
+  if (attempt.number !== undefined && (since ?? Infinity) < attempt.since) return true;
   return isOpen && unfinishedPhases.includes(phase) && reason !== 'interrupted';
 }
 

@@ -1,4 +1,5 @@
 import { ApiError } from '@muster/client';
+import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { renderProjects } from '@muster/control/projects/render-projects';
 import {
   recordAttempt,
@@ -9,6 +10,11 @@ import { recordProjectSource, removeProjectSource } from '@muster/control/projec
 import { CommandFailedError, isCommitHeld, recordVersion } from '@muster/core';
 import type { AttemptRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
+import {
+  commitSubjectOf,
+  isCoveredByCommit,
+  readCommitFacts,
+} from '../../../../alerts/src/failed-commits.ts';
 import { BuildInterruptedError } from '../../../../musterctl/artifacts/src/builds/build-interrupted.ts';
 import type { Terminal } from '../../../../musterctl/cli-base/src/output/terminal.ts';
 import { AttemptRecorder } from '../../../../musterctl/deploy/src/sync/attempt-recorder.ts';
@@ -165,6 +171,28 @@ describe('with current machines', () => {
     expect(await retryAttempt(writer(), 'shop')).toBeNull();
     await removeProjectSource(writer(), 'shop');
     expect(await attempt()).toBeUndefined();
+  });
+
+  test('the alert of a commit covers the problems of its rollout, and quotes no build', async () => {
+    const alerts = async () => {
+      await attempt();
+      const known = { snapshot: await cluster.snapshot(), now: cluster.clock.now() };
+      const commits = readCommitFacts(known.snapshot, explainer, known.now);
+      const problems = findClusterProblems({ ...known, silentSince: null }, explainer);
+      expect(problems).not.toEqual([]);
+      const others = problems.filter((it) => !commits.some((each) => isCoveredByCommit(it, each)));
+      return [...commits.map(commitSubjectOf), ...others];
+    };
+    await apply('a', 'v1');
+    await cluster.rollout();
+    await apply('b', 'missing');
+    await cluster.rollout();
+    expect(await alerts()).toMatchObject([
+      { title: 'Commit bbbbbbb of shop has failed while rolling out', afterMs: 10_000 },
+    ]);
+    await failBuild('c');
+    expect(await alerts()).toMatchObject([{ commit: 'c'.repeat(40), afterMs: 0 }]);
+    expect(JSON.stringify(await alerts())).not.toMatch(/SyntaxError|status 1/);
   });
 
   test('a slower run cannot overwrite what a later one has recorded', async () => {
