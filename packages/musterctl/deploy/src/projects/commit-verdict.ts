@@ -18,7 +18,7 @@ export interface CommitEvidence {
   readonly hasSyncedSince: boolean;
 }
 
-export interface CommitVerdict {
+interface CommitVerdict {
   /** `stuck` is a failure if it lasts. */
   readonly result: 'pending' | 'deployed' | 'stuck' | 'failed';
   readonly text: string;
