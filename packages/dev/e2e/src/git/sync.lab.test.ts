@@ -1,4 +1,4 @@
-// lab: 100 s
+// lab: 110 s
 // needs: age git sshd
 import { putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { SyncedCluster } from '@muster/lab/fixtures/synced-cluster';
@@ -28,6 +28,24 @@ test('a push is all it takes, and a run without news writes only the state of it
   expect(written.filter(([key]) => !/^\/muster\/(?:state\/.*\/sync\.|told\/)/.test(key))).toEqual(
     [],
   );
+});
+
+test('status names a refused commit, and one that an undo holds until a retry', async () => {
+  const { lab } = synced.cluster;
+  const untilStatus = (text: string) =>
+    untilText(() => lab.sh(1, 'musterctl status shop || true'), new RegExp(text));
+  const wrong = await synced.push('echo wrong >>units/app.service');
+  await untilStatus(`Commit: ${wrong} "change" by test is refused[^]*"wrong" is not an option`);
+
+  expect(await lab.sh(1, 'musterctl rollout undo shop 2>&1')).toContain(`will hold ${wrong}`);
+  const backdate = 'export GIT_COMMITTER_DATE=2020-01-01T00:00:00Z';
+  const old = await synced.push(
+    `sed -i /^wrong/d units/app.service && ${edit('old')} && ${backdate}`,
+  );
+  await untilStatus(`Commit: ${old} .* is held`);
+  expect(await synced.version()).toBe('first');
+  await lab.sh(1, 'musterctl rollout retry shop');
+  await synced.untilAt(old);
 });
 
 test('status names the commit after a force-push, and reports a stopped timer until unfollow', async () => {
@@ -189,7 +207,10 @@ test('the machine loses power while it fetches, and another one applies the comm
   await lab.sh(1, `git config --system uploadpack.packObjectsHook '${hook}'`);
   const commit = await synced.push(edit('elsewhere'));
   await lab.sh(1, "timeout 30 sh -c 'until [ -e /srv/fetching ]; do sleep 0.1; done'");
+  const attempt = async () => (await synced.rollout()).attempt;
+  expect(await attempt()).toMatchObject({ phase: 'fetching' });
   await lab.kill(machine);
   await synced.untilAt(commit);
   expect(await synced.version()).toBe('elsewhere');
+  expect(await attempt()).toMatchObject({ phase: 'deployed' });
 });
