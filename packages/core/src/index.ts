@@ -162,6 +162,7 @@ export {
   dataOperationPhases,
   dataOperationResults,
   effectiveDataOperation,
+  lastReturnTime,
 } from './model/data-operation.ts';
 export type {
   DataOperation,

@@ -1,6 +1,6 @@
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { recordVersion } from '@muster/core';
+import { lastReturnTime, recordVersion } from '@muster/core';
 import type { DataOperation } from '@muster/core';
 import { ApiFixture, here } from '../testing/fixture.ts';
 
@@ -135,6 +135,15 @@ test('a restore can still be undone after machines have refused two commands', a
   expect(await client.dataOperations()).toMatchObject([
     { canUndo: true, oldDataOn: here, restoredAt: 1000 },
   ]);
+});
+
+test('later operations remember a return to other data, which makes older snapshots doubtful', async () => {
+  await store({ isUndo: true, wayBack: 'done', endedAt: 7000 });
+  await client.beginDataOperation(db, { kind: 'move', machine: here });
+  await store({ phase: 'over', result: 'done', endedAt: 8000 });
+  expect(lastReturnTime(await record(), 9000)).toBe(7000);
+  await client.useDataCopy(db, `a:${moved}`);
+  expect(lastReturnTime(await record(), 9000)).toBe(7000);
 });
 
 test('a removal spares what a unit uses, and what an unfinished operation may need', async () => {

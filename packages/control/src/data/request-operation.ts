@@ -8,6 +8,7 @@ import {
   machinesTooOldFor,
   messageOf,
   NotFoundError,
+  lastReturnTime,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
@@ -96,6 +97,7 @@ export async function requestDataOperation(
       ...state,
       skipsStartCheck: skipsStartCheck || undefined,
       previous: previousRestore(stored),
+      wentBackAt: lastReturnTime(stored, writer.clock.now()),
       origin: writer.origin,
       requestedAt: revision,
       timeoutMs,

@@ -6,6 +6,7 @@ import {
   latestDataOperationOf,
   NotFoundError,
   shortList,
+  lastReturnTime,
 } from '@muster/core';
 import type { ClusterSnapshot, DataCopy, DataOperation, OriginalData } from '@muster/core';
 import { initialState } from '@muster/data';
@@ -163,6 +164,7 @@ function storeReturn(
     isUndo: true,
     formerMachine: pin === original.machine ? resumed?.formerMachine : pin,
     previous: previousRestore(stored),
+    wentBackAt: lastReturnTime(stored, writer.clock.now()),
     origin: writer.origin,
     requestedAt: snapshot.revision,
     messages: [],

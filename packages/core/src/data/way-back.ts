@@ -5,6 +5,7 @@ import {
   canUndoDataRestore,
   dataOperationCommand,
   effectiveDataOperation,
+  lastReturnTime,
   machineNeededBy,
 } from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
@@ -287,9 +288,7 @@ function stepsToBackup(snapshot: ClusterSnapshot, unit: string, now: number): Wa
     found.kind === 'known' && found.mayHaveNewer && 'A later backup may have left a newer snapshot',
   ];
   // After a return to older data, the snapshot may be of the data that the unit has left.
-  const stored = snapshot.dataOperations.get(unit);
-  const { isUndo, wayBack, endedAt = now } = stored ? effectiveDataOperation(stored) : {};
-  const isOfOtherData = isUndo === true && wayBack === 'done' && chosen.at < endedAt;
+  const isOfOtherData = chosen.at < (lastReturnTime(snapshot.dataOperations.get(unit), now) ?? 0);
   if (isOfOtherData)
     notes.push('It is from before the unit went back to other data, and may lack more');
 

@@ -112,6 +112,8 @@ export interface DataOperation extends DataOperationState {
   readonly claim?: Revision | undefined;
   /** The limit of each wait for units. It does not limit the copying. */
   readonly timeoutMs?: number | undefined;
+  /** The value of `lastReturnTime` for the operation that this one has replaced. */
+  readonly wentBackAt?: number | undefined;
   readonly isCanceled?: true | undefined;
   /** The lines that musterctl prints. */
   readonly messages: readonly string[];
@@ -138,6 +140,16 @@ export function effectiveDataOperation(latest: DataOperation): DataOperation {
   const isVoid =
     phase === 'over' && !hasStartFailed && (result === 'failed' || result === 'canceled');
   return isVoid && previous !== undefined ? { ...previous, unit, modRevision } : latest;
+}
+
+/**
+ * Returns when the unit last went back to other data, in ms since the epoch. A snapshot from before
+ * that time may be of the data that it has left.
+ */
+export function lastReturnTime(latest: DataOperation | undefined, now: number): number | undefined {
+  if (latest === undefined) return undefined;
+  const { isUndo, wayBack, endedAt = now } = effectiveDataOperation(latest);
+  return isUndo === true && wayBack === 'done' ? endedAt : latest.wentBackAt;
 }
 
 /** Whether a restore has ended, and `musterctl data undo` can return to its old data. */

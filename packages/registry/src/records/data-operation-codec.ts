@@ -40,6 +40,7 @@ const fields: field.FieldReaderTable<PreviousRestore> = {
   requestedAt: field.count,
   claim: field.optional(field.count),
   timeoutMs: field.optional(field.count),
+  wentBackAt: field.optional(field.amount),
   isCanceled: field.trueOrAbsent,
   messages: field.texts,
   bytes: field.optional(field.count),
