@@ -547,7 +547,14 @@ describe('with the real restic [nightly]', () => {
       fs.rmSync(pack);
       repair();
     }
-    expect(list(record)).toEqual(['backed-up', 'location', 'tags', 'verified-week']);
+    expect(list(record)).toEqual([
+      'backed-up',
+      'files',
+      'location',
+      'snapshots',
+      'tags',
+      'verified-week',
+    ]);
     download('whole');
     expect(read('/var/lib/.muster-restore-db/data/photo')).toBe(photo);
   }, 300_000);
