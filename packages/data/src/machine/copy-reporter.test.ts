@@ -1,6 +1,5 @@
 import type { ClusterSnapshot, MachineData, StickyPin } from '@muster/core';
 import { DataCopyReporter } from './copy-reporter.ts';
-import type { WatchedDirectory } from './local-copies.ts';
 
 const [unit, db] = ['db.service', '/var/lib/db'];
 const moved = `${db}.moved-20270101T120000Z`;
@@ -17,19 +16,13 @@ function openMachine() {
     files,
     pins,
     machineData,
-    dataOperations: new Map<string, object>(),
   };
-  const view = {
-    snapshot: () => snapshot as unknown as ClusterSnapshot,
-    atLeast: async () => {},
-    refresh: async () => {},
-  };
+  const view = { snapshot: () => snapshot as unknown as ClusterSnapshot, atLeast: async () => {} };
   const machine = {
     paths: [db],
     isRunning: true,
     hasHadUnit: true,
-    lockedAt: null as number | null,
-    operations: snapshot.dataOperations,
+    received: [] as string[],
     calls: [] as string[],
     pinTo: (id: string) => pins.set(unit, { unit, machine: id, modRevision: 1 }),
     stored: () =>
@@ -39,7 +32,7 @@ function openMachine() {
   const options = {
     clock: { now: () => 5, monotonic: () => 0 },
     machine: () => ({ id: 'a', hostname: 'a' }),
-    lockedAt: () => machine.lockedAt,
+    receivedUnits: () => machine.received,
     notedPins: () =>
       [...(machine.hasHadUnit ? pins.values() : [])].map((pin) => ({
         unit,
@@ -47,12 +40,7 @@ function openMachine() {
         revision: 1,
       })),
     unitData: () => new Map(machine.isRunning ? [[unit, [db]]] : []),
-    find: ({ moveId }: WatchedDirectory) =>
-      (machine.hasHadUnit || moveId === 'id' ? machine.paths : []).map((path) => ({
-        unit,
-        directory: db,
-        path,
-      })),
+    find: () => machine.paths.map((path) => ({ unit, directory: db, path })),
     measure: async () => {
       machine.calls.push('measure');
       return { at: 5, bytes: 7, writtenAt: 3 };
@@ -82,17 +70,14 @@ test('a machine that never had a sticky unit neither reads the cluster nor write
   expect(machine.calls).toEqual([]);
 });
 
-test('the target of a move reports its copy, although the pin has never arrived', async () => {
+test('the target of a move reports its copy, although it has never seen the pin', async () => {
   const machine = Object.assign(openMachine(), { hasHadUnit: false, isRunning: false });
   machine.pinTo('b');
-  machine.paths = [];
   const reporter = machine.start();
   await reporter.check();
+  expect(machine.stored()).toBeUndefined();
 
-  machine.operations.set(unit, { kind: 'move', id: 'id', unit, to: 'a' });
-  machine.lockedAt = 1;
-  await reporter.check();
-  machine.paths = [db];
+  machine.received = [unit];
   await reporter.check();
   expect(machine.stored()).toEqual([[db, 7]]);
 });

@@ -8,7 +8,7 @@ import type {
   UnitRegistry,
 } from '@muster/core';
 import type { PinNote } from '@muster/core/recovery';
-import { findDirectories, lastLockTime, measureDirectory } from './local-copies.ts';
+import { findDirectories, measureDirectory, receivedUnits } from './local-copies.ts';
 import type { WatchedDirectory } from './local-copies.ts';
 
 const pollMs = 2000;
@@ -24,7 +24,7 @@ interface Options extends ClockAndLog {
   readonly notedPins: () => readonly PinNote[];
   /** Returns the directories and volumes of each unit on this machine. */
   readonly unitData: () => ReadonlyMap<string, readonly string[]>;
-  readonly lockedAt?: typeof lastLockTime;
+  readonly receivedUnits?: typeof receivedUnits;
   readonly find?: typeof findDirectories;
   readonly measure?: typeof measureDirectory;
 }
@@ -61,26 +61,28 @@ export class DataCopyReporter {
   }
 
   async check(): Promise<void> {
-    const { machine, units, notedPins, unitData, clock, lockedAt = lastLockTime } = this.#options;
+    const { machine, units, notedPins, unitData, clock } = this.#options;
     const { id, hostname } = machine();
     const pins = notedPins();
     const unitsHere = [...unitData()].filter(([, data]) => data.length > 0);
-    const lockTime = lockedAt();
-    const isInvolved = pins.length > 0 || lockTime !== null;
+    const received = (this.#options.receivedUnits ?? receivedUnits)();
+    const hasNotes = pins.length > 0 || received.length > 0;
     const causes =
-      isInvolved || this.#watched.length > 0 ? [hostname, pins, unitsHere, lockTime] : [];
+      hasNotes || this.#watched.length > 0 ? [hostname, pins, received, unitsHere] : [];
     const isDue = clock.monotonic() >= this.#nextResyncAt;
     if (!isDue && isDeepStrictEqual([causes, this.#find()], this.#reported)) return;
 
     let found: FoundDirectory[] = [];
-    if (isInvolved || (await units.dataOperations.hasMachineData(id))) {
+    if (hasNotes || (await units.dataOperations.hasMachineData(id))) {
       const pinRevision = Math.max(0, ...pins.map(({ revision }) => revision));
       const view = await units.cluster();
-      // After a restore of etcd, a note may be ahead of the cluster. A move is stored before its lock.
-      if (view.snapshot().revision < pinRevision || lockTime !== null)
-        await view.refresh(viewTimeoutMs);
+      // After a restore of etcd, a note may be ahead of the cluster.
+      if (view.snapshot().revision < pinRevision) await view.refresh(viewTimeoutMs);
       const snapshot = view.snapshot();
-      this.#watched = watchedDirectories(snapshot, id, pins);
+      this.#watched = watchedDirectories(snapshot, id, [
+        ...pins.map(({ unit }) => unit),
+        ...received.filter((unit) => snapshot.pins.has(unit)),
+      ]);
       found = this.#find();
       const revision = await this.#report(snapshot, found);
       await view.atLeast(revision, viewTimeoutMs);
@@ -154,29 +156,22 @@ export class DataCopyReporter {
 function watchedDirectories(
   snapshot: ClusterSnapshot,
   machine: string,
-  pins: readonly PinNote[],
+  noted: readonly string[],
 ): WatchedDirectory[] {
   const recorded = snapshot.machineData.get(machine)?.directories ?? [];
-  const names = [...new Set([...pins, ...recorded].map(({ unit }) => unit))].sort();
-  const directoriesOf = (unit: string): WatchedDirectory[] => {
+  const names = [...new Set([...noted, ...recorded.map(({ unit }) => unit)])].sort();
+  const current = names.flatMap((unit) => {
     const use = (snapshot.pins.get(unit)?.machine ?? machine) === machine ? 'pinned' : 'left';
     const units = unitsTiedTo(snapshot, unit);
-    return keptDirectoriesOf(snapshot, unit).map((directory) => ({ unit, units, directory, use }));
-  };
-  const current = names.flatMap(directoriesOf);
-  const arriving = [...snapshot.dataOperations.values()]
-    .filter(({ kind, to, unit }) => kind === 'move' && to === machine && !names.includes(unit))
-    .flatMap(({ unit, id }) => directoriesOf(unit).map((each) => ({ ...each, moveId: id })));
+    return keptDirectoriesOf(snapshot, unit).map(
+      (directory) => ({ unit, units, directory, use }) as const,
+    );
+  });
   const former = recorded
     .filter(({ path, directory }) => path !== directory)
     .map(({ unit, directory }) => ({ unit, units: [unit], directory, use: 'former' }) as const);
 
   // The first unit with a directory gets it, and a renamed unit should get those of its old name.
   const exists = ({ unit }: WatchedDirectory): boolean => snapshot.units.has(unit);
-  return [
-    ...current.filter(exists),
-    ...current.filter((each) => !exists(each)),
-    ...arriving,
-    ...former,
-  ];
+  return [...current.filter(exists), ...current.filter((each) => !exists(each)), ...former];
 }

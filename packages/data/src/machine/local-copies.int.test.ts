@@ -3,8 +3,9 @@ import { spawnSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { dataMoveScript } from '../scripts/move-script.ts';
 import { dataRestoreScript } from '../scripts/restore-script.ts';
-import { copiesScript, findDirectories } from './local-copies.ts';
+import { copiesScript, findDirectories, receivedUnits } from './local-copies.ts';
 import type { WatchedDirectory } from './local-copies.ts';
 
 const db = '/var/lib/db';
@@ -70,18 +71,10 @@ test('finds directories, images and volumes, but no links and no names that a us
   expect(find(volume, 'pinned')).toContain(volume);
 });
 
-test('on the target of a move, only a directory that the move has verified counts', () => {
-  const watched = {
-    unit: 'db.service',
-    units: [],
-    directory: db,
-    use: 'left',
-    moveId: stamp,
-  } as const;
-  write(`${db}/file`, 'x');
-  expect(findDirectories(watched, root)).toEqual([]);
-  write(`/var/lib/.muster-move-db/${stamp}`, 'a digest');
-  expect(findDirectories(watched, root)).toMatchObject([{ path: db }]);
+test('the target of a move notes its units on disk', () => {
+  expect(receivedUnits(root)).toEqual([]);
+  run(dataMoveScript, stamp, 'release', 'db.service');
+  expect(receivedUnits(root)).toEqual(['db.service']);
 });
 
 test('the data of a restore are incomplete until they are synced, also under a new name', () => {

@@ -22,8 +22,6 @@ export interface WatchedDirectory {
   readonly directory: string;
   /** `former` is a directory that no unit names any more, so only its renamed copies count. */
   readonly use: 'pinned' | 'left' | 'former';
-  /** Set if the unit was never here. Only a copy that this move has made counts then. */
-  readonly moveId?: string;
 }
 
 /**
@@ -32,15 +30,11 @@ export interface WatchedDirectory {
  * @param root - is put before all paths that are read
  */
 export function findDirectories(watched: WatchedDirectory, root = ''): FoundDirectory[] {
-  const { unit, directory, moveId } = watched;
+  const { unit, directory } = watched;
   const [, storage, volume] = volumePattern.exec(directory) ?? [];
   const privatePath = directory.replace('/var/lib', '$&/private');
   const usualPaths = volume === undefined ? [directory, privatePath] : [directory];
   const stems = volume === undefined ? usualPaths : [directory, `${storage}/${volume}`];
-  // See `staged_digest_file` in move.sh.
-  const hasDigest = (path: string): boolean =>
-    existsSync(`${root}${dirname(path)}/.muster-move-${basename(path)}/${moveId}`);
-  if (moveId !== undefined && !usualPaths.some(hasDigest)) return [];
 
   const live = usualPaths
     .filter((path) => hasLiveData(root + path, watched.use))
@@ -58,9 +52,9 @@ export function findDirectories(watched: WatchedDirectory, root = ''): FoundDire
   }));
 }
 
-/** Returns when a move, restore or removal has last begun since the boot. See locks.sh. */
-export function lastLockTime(): number | null {
-  return statsOf('/run/muster-move.lock')?.mtimeMs ?? null;
+/** Returns the units whose data a move has copied to this machine. See `step_release` in move.sh. */
+export function receivedUnits(root = ''): string[] {
+  return nullIfMissing(() => readdirSync(`${root}/var/lib/.muster-received`)) ?? [];
 }
 
 function renamedPathsOf(stem: string, root: string): string[] {

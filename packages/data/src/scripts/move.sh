@@ -212,9 +212,12 @@ step_unlink_staged() {
 }
 
 # Takes units. A restore that failed here may have been finished on another machine.
+# The note lets musterd find a copy that the pin never reaches, as after a power cut.
 step_release() {
   local unit
+  make_root_only_directory /var/lib/.muster-received
   for unit in "$@"; do
+    touch "/var/lib/.muster-received/$unit"
     if [[ -e $(guard_file "$unit") ]]; then
       remove_guards "$@"
     fi
