@@ -51,7 +51,10 @@ test('a project that is created again is announced again', () => {
 test.each<[string, Records]>([
   ['an undo', cluster([2], { restores: 1 })],
   ['a destruction', cluster([2], { units: new Map() })],
-  ['a restored revision', { ...cluster([2]), restore: { firstRevision: 50 } as Records['restore'] }],
+  [
+    'a restored revision',
+    { ...cluster([2]), restore: { firstRevision: 50 } as Records['restore'] },
+  ],
   ['a deploy without the setting', { ...cluster([2]), notify: {} as Records['notify'] }],
 ])('%s is not announced', (_, records) => {
   expect(queueDeployMessages(emptyAlertState, records, 0)).toBe(emptyAlertState);

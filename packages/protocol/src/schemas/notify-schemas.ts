@@ -35,7 +35,9 @@ export const alertSettingsResponse = Type.Object({
     hasHeartbeat: Type.Boolean(),
     format: enumOf(notifyFormats),
     afterMs: uint(),
-    deploys: Type.Optional(Type.Literal(true, { description: 'Successful deploys are announced.' })),
+    deploys: Type.Optional(
+      Type.Literal(true, { description: 'Successful deploys are announced.' }),
+    ),
     origin,
   }),
   open: objectList('The problems that have begun and not ended.', {

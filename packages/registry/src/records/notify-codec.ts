@@ -13,7 +13,12 @@ export const { encode: encodeNotify, parse: parseNotify } = singletonCodec<Notif
   origin: field.origin,
 });
 
-const problemFields = { key: field.text, code: field.text, title: field.text, commit: field.optional(field.text) };
+const problemFields = {
+  key: field.text,
+  code: field.text,
+  title: field.text,
+  commit: field.optional(field.text),
+};
 
 export const { encode: encodeNotified, parse: parseNotified } = singletonCodec<AlertState>({
   open: field.objects(problemFields),
