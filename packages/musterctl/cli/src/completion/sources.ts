@@ -101,6 +101,7 @@ export const operandCompletionSources: Readonly<
   'rollout show': [[projects]],
   'rollout history': [[projects]],
   'rollout retry': [[projects, units(({ project }) => project === undefined)], []],
+  'rollout log': [[projects]],
   'rollout wait': [[projects], []],
   'rollout undo': [[projects], [revisions]],
   cat: [[units(() => true)]],
