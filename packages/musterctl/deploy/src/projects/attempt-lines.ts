@@ -1,6 +1,14 @@
 import type { ApiClient } from '@muster/client';
 import { describeAttempt, escapeControls } from '@muster/core';
-import type { AttemptBody, AttemptLogBody, ProjectsBody } from '@muster/protocol';
+import type {
+  AttemptBody,
+  AttemptLogBody,
+  ClusterProblemsBody,
+  ProjectsBody,
+  RolloutBody,
+} from '@muster/protocol';
+
+type Problem = ClusterProblemsBody['causes'][number];
 
 const shownLines = 15;
 
@@ -17,6 +25,21 @@ export function attemptLines(attempt: AttemptBody | undefined): string[] {
     escapeControls(`  Commit: ${describeAttempt(attempt)}`),
     ...advice.flatMap((line) => (line ? `    ${line}` : [])),
   ];
+}
+
+/** A sync is a unit of another project, so a deployer cannot follow the usual advice to read its log. */
+export function withAdviceForSync(
+  problem: Problem,
+  { project, attempt, follows }: Pick<RolloutBody, 'project' | 'attempt' | 'follows'>,
+): Problem {
+  const { example, ...rest } = problem;
+  if (example === undefined || example.unit !== (attempt ?? follows)?.unit) return problem;
+  const advice = [
+    attempt?.lastFailure && `See why the commit has failed: musterctl rollout log ${project}`,
+    `An admin can read the sync's log: musterctl journal ${example.unit}`,
+    problem.remedy,
+  ];
+  return { ...rest, remedy: advice.filter(Boolean).join('\n') };
 }
 
 /** The lines of `musterctl status` for the latest commits that are not deployed. */

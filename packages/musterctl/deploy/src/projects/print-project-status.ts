@@ -9,7 +9,7 @@ import { labelAndEscape, machineCell, machineLabeler } from '@muster/cli-base/ou
 import { formatTable } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';
 import { fetchProblemLogs } from '@muster/cli-base/progress/problem-logs';
-import { attemptOutputLines } from './attempt-lines.ts';
+import { attemptOutputLines, withAdviceForSync } from './attempt-lines.ts';
 import { FailureLogCache } from './failure-logs.ts';
 import type { ProjectStatus, UnitGroupStatus } from './project-status.ts';
 import { projectUrlLine } from './project-urls.ts';
@@ -45,7 +45,7 @@ function projectStatusLines(
   style: RolloutFormatOptions,
 ): string[] {
   const { project, rollout, urls, units, timers, otherCauses } = status;
-  const causes = withoutConsequences(status.causes);
+  const causes = withoutConsequences(status.causes).map((each) => withAdviceForSync(each, rollout));
   // A healthy timer needs no row, because the row of its job has the next run.
   const shown = units
     .filter(({ name, isHealthy }) => !isHealthy || !timers.some(({ unit }) => unit === name))
