@@ -38,11 +38,13 @@ export function judgeCommit(evidence: CommitEvidence): CommitVerdict {
   if (attempt?.commit.startsWith(commit)) return judgeAttempt(name, attempt, summary);
 
   const { ref = 'the followed branch', stopped } = summary?.follows ?? {};
+  // Until a later sync has asked git, the branch may have been reset to the awaited commit.
+  const isHeadCurrent = wasSeen || hasSyncedSince;
   if (attempt !== undefined) {
     const head = attempt.commit.slice(0, 7);
-    if (isContained ?? wasSeen)
+    if ((isContained ?? wasSeen) && (isHeadCurrent || stopped !== undefined))
       return judgeAttempt(`${name} is superseded by ${head}, which`, attempt, summary);
-    if (wasSeen || hasSyncedSince) {
+    if (isHeadCurrent) {
       const doubt =
         isContained === null
           ? 'and git cannot tell here whether that contains it: run this in a checkout'

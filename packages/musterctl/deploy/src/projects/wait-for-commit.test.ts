@@ -9,6 +9,8 @@ const attemptOf = (more: Partial<AttemptBody>) =>
 const summaryOf = (more: object) =>
   ({ project: 'shop', number: 4, restores: null, state: 'done', ...more }) as ProjectSummary;
 const head = { commit: other };
+const inNewHead = { isContained: true, hasSyncedSince: true };
+const stopped = { follows: { stopped: { why: 'no timer' } } };
 
 test.each<[string, string, Partial<AttemptBody>, object, Partial<CommitEvidence>]>([
   ['deployed', 'it is rolled out', {}, {}, {}],
@@ -22,10 +24,12 @@ test.each<[string, string, Partial<AttemptBody>, object, Partial<CommitEvidence>
   ['failed', 'it is on another branch', head, {}, { isContained: false, hasSyncedSince: true }],
   ['failed', 'nothing says that the head has it', head, {}, { hasSyncedSince: true }],
   ['failed', 'a force-push has removed it', head, {}, { isContained: false, wasSeen: true }],
-  ['deployed', 'a head with it is deployed', head, {}, { isContained: true }],
+  ['pending', 'the branch may have been reset to it', head, {}, { isContained: true }],
+  ['deployed', 'a head with it is deployed', head, {}, inNewHead],
+  ['deployed', 'the last head of stopped syncs has it', head, stopped, { isContained: true }],
   ['deployed', 'the head after it is deployed', head, {}, { wasSeen: true }],
-  ['failed', 'a head with it has failed', { ...head, phase: 'failed' }, {}, { isContained: true }],
-  ['failed', 'syncs have stopped', head, { follows: { stopped: { why: 'no timer' } } }, {}],
+  ['failed', 'a head with it has failed', { ...head, phase: 'failed' }, {}, inNewHead],
+  ['failed', 'syncs have stopped', head, stopped, {}],
 ])('a commit is %s if %s', (result, _, attempt, summary, more) => {
   const evidence = {
     commit: own.slice(0, 7),
@@ -57,7 +61,8 @@ test('only a run that began after the wait, and has reached git, counts as a lat
     { at: 3, result: 'running' },
     { at: 3, result: 'exit-code', failure: '1/FAILURE' },
     { at: 4, result: 'success' },
+    { at: 5, result: 'running' },
   ])
     seen.push((await observer.poll()).evidence.hasSyncedSince);
-  expect(seen).toEqual([false, false, false, false, true]);
+  expect(seen).toEqual([false, false, false, false, true, true]);
 });

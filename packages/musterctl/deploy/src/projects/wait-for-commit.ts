@@ -1,9 +1,10 @@
 import type { ApiClient } from '@muster/client';
-import { escapeControls, knowsFeature, stuckRolloutMs } from '@muster/core';
+import { knowsFeature, stuckRolloutMs } from '@muster/core';
 import { commitContains, resolveCommit } from '@muster/project-files';
 import type { AttemptBody, TimersBody } from '@muster/protocol';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
+import { labelAndEscape } from '@muster/cli-base/output/machine-label';
 import { pollOperationOrThrow } from '@muster/cli-base/progress/poll-operation';
 import { judgeCommit } from './commit-verdict.ts';
 import type { CommitEvidence } from './commit-verdict.ts';
@@ -51,17 +52,17 @@ export async function waitForCommit(
       return result !== 'pending';
     },
     pauseMs: () => pollMs,
-    timedOut: (last) => escapeControls(`timed out: ${last?.verdict.text ?? 'there is no answer'}`),
+    timedOut: (last) => labelAndEscape(`timed out: ${last?.verdict.text ?? 'there is no answer'}`),
     goesOn: 'the sync goes on',
   });
   const isDeployed = verdict.result === 'deployed';
   const result = { project, commit, isDeployed, attempt: attempt ?? null };
   await printResult(result, isDeployed ? sentenceOf(verdict.text) : undefined);
-  if (!isDeployed) throw new CommandFailedError(escapeControls(verdict.text));
+  if (!isDeployed) throw new CommandFailedError(labelAndEscape(verdict.text));
 }
 
 function sentenceOf(text: string): string {
-  return escapeControls(`${text.replace(/^./, (first) => first.toUpperCase())}.`);
+  return labelAndEscape(`${text.replace(/^./, (first) => first.toUpperCase())}.`);
 }
 
 async function commitIdOf(given: string): Promise<string> {
@@ -83,6 +84,7 @@ export class CommitObserver {
   readonly #runs = new Set<number | undefined>();
   #firstRevision: number | null = null;
   #wasSeen = false;
+  #hasSyncedSince = false;
 
   constructor(client: Pick<ApiClient, 'projects' | 'timers'>, project: string, commit: string) {
     this.#client = client;
@@ -106,13 +108,14 @@ export class CommitObserver {
     this.#firstRevision ??= answer.revision;
     const isOther = attempt !== undefined && !attempt.commit.startsWith(commit);
     this.#wasSeen ||= attempt !== undefined && !isOther;
+    this.#hasSyncedSince ||= attempt !== undefined && this.#showsLaterSync(attempt, timers);
     const evidence = {
       commit,
       attempt,
       summary,
       isContained: isOther ? await this.#isContainedIn(attempt.commit) : null,
       wasSeen: this.#wasSeen,
-      hasSyncedSince: attempt !== undefined && this.#hasSyncedSince(attempt, timers),
+      hasSyncedSince: this.#hasSyncedSince,
     };
     return { ...answer, evidence };
   }
@@ -124,7 +127,7 @@ export class CommitObserver {
   }
 
   /** A sync without news writes no attempt, so only the runs of its timer show that it has asked. */
-  #hasSyncedSince(attempt: AttemptBody, timers: TimersBody['timers']): boolean {
+  #showsLaterSync(attempt: AttemptBody, timers: TimersBody['timers']): boolean {
     const run = timers.find(({ activates }) => activates === attempt.unit)?.run;
     this.#runs.add(run?.at);
     // Runs are reported with a delay, so the first new one may have begun before the wait.
