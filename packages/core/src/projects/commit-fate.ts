@@ -67,6 +67,11 @@ export function attemptFate(attempt: SyncAttempt, facts: AttemptFacts): CommitFa
     return isRunning(run, facts.syncState)
       ? { phase: step }
       : { phase: 'waiting', reason: 'interrupted' };
+  // Of a retry and an undo, the later one counts.
+  const isTakenBack =
+    step === 'retry' && (lastUndoByHand(facts.revisions)?.createRevision ?? 0) >= run.revision;
+  if (isTakenBack && facts.project?.source?.commit === attempt.commit)
+    return fateOfApplied(attempt, facts);
   if (step === 'held' && undoHoldOf(facts.project, facts.revisions, attempt) !== null)
     return { phase: 'held', reason: 'before-undo' };
   return failures[step] ?? { phase: 'waiting', reason: 'retry' };

@@ -231,6 +231,20 @@ describe('with current machines', () => {
     expect(await attempt()).toMatchObject({ phase: 'failed', reason: 'build', retries: 1 });
   });
 
+  test('an undo takes back a retry that no sync has taken up yet', async () => {
+    for (const digit of ['a', 'b', 'c']) {
+      await apply(digit, `v${digit}`);
+      await cluster.rollout();
+    }
+    await cluster.apply({ undo: 2 });
+    await retryAttempt(writer(), 'shop');
+    expect(await attempt()).toMatchObject({ reason: 'retry' });
+    await cluster.apply({ undo: 1 });
+    expect(await attempt()).toMatchObject({ phase: 'held', reason: 'undone' });
+    await retryAttempt(writer(), 'shop');
+    expect(await attempt()).toMatchObject({ reason: 'retry' });
+  });
+
   test('an undo holds what was seen or committed before it, until a retry', async () => {
     await apply('a', 'v1');
     await cluster.rollout();
