@@ -77,7 +77,7 @@ test.each([
   [
     'a build for another project',
     { ...building(''), 'muster.yaml': 'project: bank\nbuild: make' },
-    'a deployer of shop',
+    'the commit is for the project bank, and a deployer of shop',
   ],
   [
     'another environment',

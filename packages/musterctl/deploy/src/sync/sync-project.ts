@@ -1,6 +1,7 @@
 import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, isCommitHeld, isCommitUndone } from '@muster/core';
+import { previewPoolName } from '@muster/core/confinement';
 import { bundlesNamedIn } from '@muster/core/files';
 import type { ProjectsBody, RolloutBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
@@ -177,9 +178,10 @@ async function fetchAndSync(
   attempt.describe({ commit: id, ...details });
   attempt.stepOnFailure = 'files-refused';
   try {
-    const { role } = await client.version();
+    const { role, project: own } = await client.version();
     const origin = commitSourceLocator(tree, git, role === 'deployer');
     const directory = await readDeployment(sync, paths, options, { tree, origin });
+    if (own !== undefined) assertOwnProject(sync, own, directory.project ?? own);
     attempt.project = directory.project ?? attempt.project;
     // An older musterctl synced this commit without uploading files. With files it would look like a
     // new commit, and be applied again even if a user has undone it since.
@@ -213,6 +215,15 @@ async function fetchAndSync(
       terminal.printError('Without --path, its top directory is read.');
     throw error;
   }
+}
+
+/** musterd refuses such a commit too, but would also refuse to record that under the other name. */
+function assertOwnProject({ attempt }: Sync, own: string, named: string): void {
+  if (named === own || own.startsWith(previewPoolName(''))) return;
+  attempt.project = own;
+  throw new CommandFailedError(
+    `the commit is for the project ${named}, and a deployer of ${own} can deploy only ${own}`,
+  );
 }
 
 function isKnown({ projects }: Sync, { project, hash }: Pick<UnitsFromCommit, 'project' | 'hash'>) {
