@@ -1,4 +1,4 @@
-import type { ClusterProblemsBody, RolloutBody } from '@muster/protocol';
+import type { RolloutBody } from '@muster/protocol';
 import { clusterProblemLines } from '@muster/cli-base/output/problem-lines';
 import { withAdviceForSync } from './attempt-lines.ts';
 
@@ -6,6 +6,9 @@ function adviceFor(unit: string, attempt: object): string[] {
   const example = { unit, machine: 'a'.repeat(32), since: 0 };
   const problem = {
     key: 'k',
+    unitCount: 1,
+    machines: [],
+    since: null,
     code: 'job-failed',
     title: 'failed',
     why: '',
@@ -13,7 +16,7 @@ function adviceFor(unit: string, attempt: object): string[] {
     example,
   };
   const rollout = { project: 'shop', attempt: { unit: 'sync.service', ...attempt } } as RolloutBody;
-  const advised = withAdviceForSync(problem as ClusterProblemsBody['causes'][number], rollout);
+  const advised = withAdviceForSync(problem, rollout);
   const lines = clusterProblemLines({ causes: [advised], total: 1 });
   return lines.slice(2).map((line) => line.trim());
 }
