@@ -62,6 +62,9 @@ function judgeAttempt(
   { project, phase, reason, why, number }: AttemptBody,
   summary: ProjectSummary | undefined,
 ): CommitVerdict {
+  const stopped = summary?.follows?.stopped;
+  if (phase === 'waiting' && stopped !== undefined)
+    return { result: 'failed', text: `${name} is not deployed: ${stopped.why}` };
   const pending = pendingPhrases[phase];
   const detail = summary?.why ? `: ${summary.why}` : '';
   if (pending !== undefined)

@@ -29,6 +29,7 @@ test.each<[string, string, Partial<AttemptBody>, object, Partial<CommitEvidence>
   ['deployed', 'the last head of stopped syncs has it', head, stopped, { isContained: true }],
   ['deployed', 'the head after it is deployed', head, {}, { wasSeen: true }],
   ['failed', 'a head with it has failed', { ...head, phase: 'failed' }, {}, inNewHead],
+  ['failed', 'it waits for syncs that have stopped', { phase: 'waiting' }, stopped, {}],
   ['failed', 'syncs have stopped', head, stopped, {}],
 ])('a commit is %s if %s', (result, _, attempt, summary, more) => {
   const evidence = {

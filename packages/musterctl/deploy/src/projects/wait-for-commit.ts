@@ -52,7 +52,10 @@ export async function waitForCommit(
       return result !== 'pending';
     },
     pauseMs: () => pollMs,
-    timedOut: (last) => labelAndEscape(`timed out: ${last?.verdict.text ?? 'there is no answer'}`),
+    timedOut: (last) =>
+      labelAndEscape(
+        `timed out: ${last?.verdict.text ?? 'there is no answer'}; see "musterctl status ${project}"`,
+      ),
     goesOn: 'the sync goes on',
   });
   const isDeployed = verdict.result === 'deployed';
