@@ -94,7 +94,8 @@ test.each([
   expect(await sync(files)).toMatchObject({ status: 1, err: expect.stringContaining(text) });
   expect((await cluster.root.bundles()).trees).toEqual([]);
   expect((await cluster.root.projects()).projects).toEqual([]);
-  expect(readdirSync(at('keys')).filter((name) => !name.startsWith('sync-'))).toEqual(['key']);
+  const isOfCache = (name: string): boolean => /^(?:sync|git-clone)-/.test(name);
+  expect(readdirSync(at('keys')).filter((name) => !isOfCache(name))).toEqual(['key']);
 });
 
 test("a download has only the logins of NETRC, and reveals nothing that the commit's author does not know", async () => {
