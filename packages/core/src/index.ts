@@ -771,6 +771,7 @@ export type { DataCopy } from './data/copies.ts';
 export type { DirectoryMeasurement, FoundDirectory, MachineData } from './model/data-copy.ts';
 export {
   dataLosses,
+  partialCopyText,
   restorePriceText,
   wayBackCodes,
   wayBackLine,

@@ -208,3 +208,86 @@ test('a copy that may be the only complete one says so, and a full disk does not
   expect(await doubt()).toBe('the present data of db.service are on b, which is down');
   expect(JSON.stringify(await client.problems())).not.toContain('remove-copy');
 });
+
+describe('a move whose source is lost after the copy was installed', () => {
+  const waitsFor = 'on a: another move with data is under way: wait for its end';
+  const move = { kind: 'move', from: other, to: here, original: { machine: other } } as const;
+  const remedies = async () => JSON.stringify(await client.problems());
+
+  beforeEach(async () => {
+    await report(here, ['']);
+    await api.cluster.removeMachine(other);
+  });
+
+  test('names the copy and what it waits for, and nothing offers to forget the source', async () => {
+    await store({ ...move, phase: 'reverting', result: undefined, waitsFor });
+    const [wait] = await client.dataWayBack(db);
+    expect(wait?.text).toContain(waitsFor);
+    expect(wait?.text).toContain('a has a complete copy');
+    expect(await remedies()).toContain('a:left');
+    expect(await remedies()).not.toContain('machine forget');
+  });
+
+  test('gives the same advice for a unit that moves along', async () => {
+    const file = `[Service]\nExecStart=/bin/app\n[X-Fleet]\nMachineOf=${db}\n`;
+    await client.writeUnits([{ name: 'app.service', desiredState: 'launched', file }]);
+    const units = ['app.service', db];
+    await store({ ...move, units, phase: 'stopped', result: undefined, waitsFor });
+    expect(await client.dataWayBack('app.service')).toEqual(await client.dataWayBack(db));
+  });
+
+  test('offers the copy first if it has failed halfway', async () => {
+    await store({ ...move, phase: 'stopped', result: 'failed' });
+    expect((await client.dataWayBack(db))[0]?.command).toBe(`musterctl data use-copy ${db} a:left`);
+    await client.useDataCopy(db, 'a:left');
+  });
+});
+
+test('a copy with only some of the directories is not called complete, and names the others', async () => {
+  const file = '[Service]\nExecStart=/bin/db\nStateDirectory=db wal new\n[X-Fleet]\nSticky=yes\n';
+  await client.writeUnits([{ name: 'two.service', desiredState: 'launched', file }]);
+  api.cluster.store.put('/muster/home/two.service', JSON.stringify({ machine: other }));
+  const directories = [
+    { unit: 'two.service', directory, path: `${directory}.${moved}` },
+    { unit: 'two.service', directory: '/var/lib/wal', path: '/var/lib/wal' },
+  ];
+  const { modRevision = 0 } = (await snapshot()).machineData.get(here) ?? {};
+  const data = { machine: here, hostname: 'a', directories, modRevision };
+  await api.cluster.units.dataOperations.writeMachineData(here, data, modRevision);
+  await caughtUp();
+
+  const [renamed, left] = ['/var/lib/wal', directory].map((path) =>
+    expect.stringContaining(`lacks ${path}, which would start empty`),
+  );
+  expect((await client.dataCopies())?.copies).toMatchObject([{ price: renamed }, { price: left }]);
+  expect(await client.dataWayBack('two.service')).toMatchObject([
+    { text: renamed, price: { loses: 'unknown' } },
+    { text: left, price: { loses: 'unknown' } },
+  ]);
+});
+
+test('advice about a copy says which machines have to be upgraded first', async () => {
+  const upgrade = 'upgraded muster on b';
+  await store({ snapshotAt: 4000, original: undefined });
+  expect(JSON.stringify(await client.problems())).not.toContain(upgrade);
+
+  addMachine(other, { recordVersion: 23 });
+  await caughtUp();
+  expect((await client.dataWayBack(db))[0]?.text).toContain(upgrade);
+  expect(JSON.stringify(await client.problems())).toContain(upgrade);
+});
+
+test('a copy may be the only complete one if the leader has placed the unit anew', async () => {
+  const doubt = async () => (await client.dataCopies())?.copies[0]?.doubt;
+  const startedEmpty = `${db} may have started empty on b`;
+  expect(await doubt()).toBeNull();
+  api.cluster.store.put(`/muster/home/${db}`, JSON.stringify({ machine: other }));
+  await caughtUp();
+  expect(await doubt()).toBe(startedEmpty);
+
+  await store({ kind: 'move', from: here, to: other });
+  expect(await doubt()).toBeNull();
+  await store({ to: 'c'.repeat(32) });
+  await report(here, [moved]);
+  expect(await doubt()).toBe(startedEmpty);
+});

@@ -21,6 +21,7 @@ import {
   stoppedForBackup,
   unitsTiedTo,
   unitsWithBackup,
+  partialCopyText,
   wayBackOf,
 } from '@muster/core';
 import type { ClusterSnapshot, DataOperation } from '@muster/core';
@@ -224,7 +225,10 @@ function renderCopies(snapshot: ClusterSnapshot, now: number): DataCopiesBody {
     const { unit, id, kind, machine, hostname, paths, writtenAt, bytes } = copy;
     const state = { reachable: copy.isReachable, complete: copy.isComplete };
     // The advice leaves out a copy that cannot be used now, and with it what the records say about it.
-    const advice = wayBackOf(snapshot, unit, now).find((step) => step.copy === id)?.text;
+    const advice =
+      copy.missing.length > 0
+        ? partialCopyText(copy)
+        : wayBackOf(snapshot, unit, now).find((step) => step.copy === id)?.text;
     const price = `${advice ?? 'Going back to it loses what was written elsewhere'}.`;
     const doubt = copy.isComplete ? doubtAboutPresentData(snapshot, unit) : null;
     return { unit, id, kind, machine, hostname, ...state, paths, writtenAt, bytes, price, doubt };

@@ -208,7 +208,7 @@ describe('during a restore of the data of a dead server', () => {
     expect(await adviceDuring({ phase: 'over' })).toContain('musterctl machine forget');
   });
 
-  test('the commands of an alert begin with the same warning', async () => {
+  test('the commands of an alert are only the same warning', async () => {
     await adviceDuring({});
     const snapshot = (await api.cluster.units.cluster()).snapshot();
     const none = {
@@ -220,7 +220,7 @@ describe('during a restore of the data of a dead server', () => {
     };
     const evidence = { ...none, snapshot, survey: { servers }, now: 0, silentSince: null };
     const [down] = [findDownServers(evidence)].flat();
-    expect(down?.recovery?.[0]).toContain(keep);
+    expect(down?.recovery).toEqual([expect.stringContaining(keep)]);
   });
 
   test('that is also so if it has other data without a backup', async () => {

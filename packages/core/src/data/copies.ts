@@ -1,7 +1,11 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { FoundDirectory, MachineData } from '../model/data-copy.ts';
+import { effectiveDataOperation } from '../model/data-operation.ts';
+import { machinesTooOldFor } from '../model/feature-versions.ts';
+import type { StickyPin } from '../model/pin.ts';
 import { isPlainDataPath } from '../options/disk-max.ts';
 import { podmanVolumePath } from '../quadlet/mounts.ts';
+import { shortList } from '../text/first-few.ts';
 import { backedUpDirectories } from './backup-job.ts';
 import {
   currentFactsOf,
@@ -35,6 +39,8 @@ export interface DataCopy {
   /** False if it is half restored or half removed. No unit can go back to it then. */
   readonly isComplete: boolean;
   readonly paths: readonly string[];
+  /** The directories that the units have in other places, but not here, as after a half-done rename. */
+  readonly missing: readonly string[];
   /**
    * When a file in it was last modified, in ms since the epoch. A copy that began with a restore
    * also lacks what was written between the snapshot and that restore. This and the next two
@@ -53,13 +59,20 @@ export function dataCopiesOf(snapshot: ClusterSnapshot, unit: string): DataCopy[
     units.find((name) => snapshot.pins.has(name)) ??
     unit;
 
+  // A directory that no unit has ever created is missing from no copy.
+  const reported = [...snapshot.machineData.values()].flatMap(({ directories }) =>
+    directories.filter((found) => units.includes(found.unit)),
+  );
+  const expected = keptDirectoriesOf(snapshot, unit).filter((path) => covers(reported, path));
+
   const copies = [...snapshot.machineData.values()].flatMap((record) => {
     const unused = record.directories.filter(
       (found) => units.includes(found.unit) && !isLive(snapshot, record.machine, found),
     );
     return [...new Set(unused.map(copyNameOf))].map((name) => {
       const parts = unused.filter((found) => copyNameOf(found) === name);
-      return describeCopy(snapshot, record, { unit: owner, name }, parts);
+      const missing = expected.filter((path) => !covers(parts, path));
+      return describeCopy(snapshot, record, { unit: owner, name, missing }, parts);
     });
   });
   const timeOf = ({ writtenAt }: DataCopy): number => writtenAt ?? Number.MAX_SAFE_INTEGER;
@@ -88,11 +101,48 @@ export function doubtAboutPresentData(snapshot: ClusterSnapshot, unit: string): 
   const hostname = home?.hostname ?? machineData.get(pin.machine)?.hostname ?? pin.machine;
   if (home?.awaySince !== null)
     return `the present data of ${unit} are on ${hostname}, which is down`;
-  if (home.uncheckedStarts?.some((start) => units.includes(start.unit)))
+  const isUnchecked = home.uncheckedStarts?.some((start) => units.includes(start.unit));
+  if (isUnchecked || wasPlacedAnew(snapshot, units, pin))
     return `${unit} may have started empty on ${hostname}`;
 
   if (hasIntactData(snapshot, pin.machine, units) === true) return null;
   return `${hostname} has reported no complete data of ${unit}`;
+}
+
+/**
+ * Whether the leader seems to have chosen the machine of units without a backup, as after
+ * `machine forget`. No data have come along then.
+ */
+function wasPlacedAnew(
+  snapshot: ClusterSnapshot,
+  units: readonly string[],
+  pin: StickyPin,
+): boolean {
+  if (pin.origin !== undefined) return false;
+  if (units.some((name) => currentFactsOf(snapshot, name).backup !== null)) return false;
+
+  const move = units
+    .flatMap((name) => snapshot.dataOperations.get(name) ?? [])
+    .map(effectiveDataOperation)
+    .find(({ kind, phase }) => kind === 'move' && phase === 'over');
+  if (move?.result === 'done' || move?.hasStartFailed) return move.to !== pin.machine;
+  if (move !== undefined && move.result !== 'abandoned' && move.from !== pin.machine) return true;
+
+  // The record of a move expires, but its source has reported the copy after the pin had changed.
+  return ![...snapshot.machineData.values()].some(
+    ({ machine, directories, modRevision }) =>
+      machine !== pin.machine &&
+      modRevision > pin.modRevision &&
+      directories.some(({ unit }) => units.includes(unit)),
+  );
+}
+
+/** Says what has to happen before `data use-copy` and `data remove-copy` are accepted, if anything. */
+export function upgradeBeforeCopyCommands(snapshot: ClusterSnapshot): string | null {
+  const old = machinesTooOldFor(snapshot, 'dataCopies');
+  if (old.length === 0) return null;
+  const names = shortList(old.map((id) => snapshot.machines.get(id)?.hostname ?? id));
+  return `The commands for copies work only after you have upgraded muster on ${names}`;
 }
 
 /** Whether a machine has reported complete data under their usual names. Null if it has no report. */
@@ -144,6 +194,10 @@ export function unitUsingPath(
   });
 }
 
+function covers(found: readonly FoundDirectory[], path: string): boolean {
+  return found.some(({ directory }) => directoryContains(publicStatePath(directory), path));
+}
+
 function pathOfData(source: string): string {
   return source.startsWith('/') ? source : podmanVolumePath(source);
 }
@@ -162,7 +216,7 @@ function copyNameOf({ path, directory }: FoundDirectory): string {
 function describeCopy(
   { machines, machineData }: ClusterSnapshot,
   { machine, hostname }: MachineData,
-  { unit, name }: Pick<DataCopy, 'unit' | 'name'>,
+  { unit, name, missing }: Pick<DataCopy, 'unit' | 'name' | 'missing'>,
   parts: readonly FoundDirectory[],
 ): DataCopy {
   const hasNamesake = [...machineData.values()].some(
@@ -180,6 +234,7 @@ function describeCopy(
     isReachable: machines.get(machine)?.awaySince === null,
     isComplete: !parts.some(({ isIncomplete }) => isIncomplete),
     paths: parts.map(({ path }) => path),
+    missing,
     writtenAt: isMeasured ? Math.max(...measurements.map(({ writtenAt }) => writtenAt)) : null,
     measuredAt: isMeasured ? Math.max(...measurements.map(({ at }) => at)) : null,
     bytes: isMeasured ? measurements.reduce((sum, { bytes }) => sum + bytes, 0) : null,

@@ -10,10 +10,11 @@ import {
 } from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import { hasBackupStorage } from './backup-job.ts';
-import { dataCopiesOf, hasIntactData } from './copies.ts';
+import { dataCopiesOf, hasIntactData, upgradeBeforeCopyCommands } from './copies.ts';
 import type { DataCopy } from './copies.ts';
 import { defaultSnapshotOf } from './default-snapshot.ts';
 import { currentFactsOf } from './directories.ts';
+import { latestDataOperationOf } from './undo-rules.ts';
 
 export const wayBackCodes = [
   'wait',
@@ -61,6 +62,17 @@ const unknownLoss: DataPrice = { loses: 'unknown', since: null };
  * @param now - in ms since the epoch
  */
 export function wayBackOf(snapshot: ClusterSnapshot, unit: string, now: number): WayBackStep[] {
+  // An unfinished operation holds all units that share the data.
+  const owner = latestDataOperationOf(snapshot, unit)?.unit ?? unit;
+  const upgrade = upgradeBeforeCopyCommands(snapshot);
+  return stepsOf(snapshot, owner, now).map((step) =>
+    step.code === 'use-copy' && upgrade !== null
+      ? { ...step, text: `${step.text}. ${upgrade}` }
+      : step,
+  );
+}
+
+function stepsOf(snapshot: ClusterSnapshot, unit: string, now: number): WayBackStep[] {
   const operation = snapshot.dataOperations.get(unit);
   const otherData = (): WayBackStep[] =>
     [...stepsToCopies(snapshot, unit, operation), ...stepsToBackup(snapshot, unit, now)].sort(
@@ -84,17 +96,15 @@ export function wayBackOf(snapshot: ClusterSnapshot, unit: string, now: number):
     return [...kept, ...advisedSteps(others), force];
   }
 
+  const home = snapshot.pins.get(unit)?.machine;
+  const hasLostData = kind === 'move' && home !== undefined && !snapshot.machines.has(home);
+  const copies = hasLostData ? stepsToCopies(snapshot, unit, operation).sort(byPrice) : [];
   if (result !== undefined) {
     const undo = isUndo ? [] : stepsToUndo(snapshot, operation);
-    return [...undo, repeatStep(snapshot, operation), force];
+    return [...undo, ...copies, repeatStep(snapshot, operation), force];
   }
 
-  const wait: WayBackStep = {
-    code: 'wait',
-    command: null,
-    price: noLoss,
-    text: `The ${kind} goes on by itself`,
-  };
+  const wait = waitStep(operation, copies[0]);
   if (waitsFor === undefined) return [wait];
   const command = `musterctl data cancel ${unit}`;
   const cancel: WayBackStep = { code: 'cancel', command, price: noLoss, text: 'To cancel it' };
@@ -118,6 +128,11 @@ export function restorePriceText(at: number): string {
   return `A restore loses what was written since the backup of ${timeText(at)}`;
 }
 
+/** Returns what going back to a copy costs if it has only some of the units' directories. */
+export function partialCopyText({ hostname, missing }: DataCopy): string {
+  return `${hostname} has a copy that lacks ${missing.join(', ')}, which would start empty. Going back to it also loses what was written elsewhere`;
+}
+
 function byPrice({ price: a }: WayBackStep, { price: b }: WayBackStep): number {
   const rank = dataLosses.indexOf(a.loses) - dataLosses.indexOf(b.loses);
   return rank || (b.since ?? 0) - (a.since ?? 0);
@@ -125,6 +140,16 @@ function byPrice({ price: a }: WayBackStep, { price: b }: WayBackStep): number {
 
 function timeText(at: number): string {
   return `${new Date(at).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}
+
+/** @param next - the way to a copy, whose command has to wait for the end of the operation */
+function waitStep({ kind, waitsFor }: DataOperation, next: WayBackStep | undefined): WayBackStep {
+  const obstacle = waitsFor === undefined ? '' : `, but waits (${waitsFor.replace(/\s+/g, ' ')})`;
+  const notes = [
+    `The ${kind} goes on by itself${obstacle}`,
+    ...(next ? [`If it fails, status offers the copy ${next.copy}`, next.text] : []),
+  ];
+  return { code: 'wait', command: null, price: noLoss, text: notes.join('. ') };
 }
 
 function repeatStep({ machines }: ClusterSnapshot, operation: DataOperation): WayBackStep {
@@ -148,6 +173,7 @@ function stepsToKeepData(snapshot: ClusterSnapshot, operation: DataOperation): W
   if (hasLeft) {
     const copy = usableCopies(snapshot, unit).find((each) => isSetAsideOn(former, operation, each));
     if (copy === undefined) return [];
+    if (copy.missing.length > 0) return [copyStep(copy, null)];
     const hasRun = operation.wayBack === 'done';
     const cost = hasRun
       ? 'gives up the older data, and what was written to those since'
@@ -245,6 +271,8 @@ function isLeftBy(operation: DataOperation, copy: DataCopy): boolean {
 function copyStep(copy: DataCopy, completeAt: number | null): WayBackStep {
   const { id, hostname, writtenAt } = copy;
   const step = { code: 'use-copy', command: goBackCommand(copy), copy: id } as const;
+  if (copy.missing.length > 0)
+    return { ...step, price: { loses: 'unknown', since: writtenAt }, text: partialCopyText(copy) };
   if (completeAt !== null)
     return {
       ...step,

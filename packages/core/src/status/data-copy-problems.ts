@@ -1,4 +1,9 @@
-import { allDataCopies, dataCopiesOf, doubtAboutPresentData } from '../data/copies.ts';
+import {
+  allDataCopies,
+  dataCopiesOf,
+  doubtAboutPresentData,
+  upgradeBeforeCopyCommands,
+} from '../data/copies.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { goBackCommand, removeCopyCommand } from '../model/data-copy.ts';
 import { effectiveDataOperation } from '../model/data-operation.ts';
@@ -32,6 +37,7 @@ export const findNewerDataCopies: ProblemFinder = (evidence) => {
         title: `${copy.machine} has data that ${unit} lacks`,
         why: `The unit was given ${what} on another machine, and this copy has later writes. muster cannot merge them.\nThis is reported for a day, and "musterctl data status" lists the copy until it is gone.`,
         remedy: [
+          ...upgradeLines(snapshot),
           `To go back to the copy, which sets aside all that was written since: ${goBackCommand(copy)}`,
           `Or take what you need from ${copy.paths.join(', ')}, and then delete the copy for good: ${removeCopyCommand(copy)}`,
         ].join('\n'),
@@ -47,8 +53,16 @@ export function withCopiesOnDisk(find: ProblemFinder): ProblemFinder {
     [find(evidence)].flat().map((finding) => {
       const steps = removalSteps(evidence.snapshot, finding.machines?.[0]);
       if (steps.length === 0) return finding;
-      return { ...finding, remedy: [finding.remedy ?? [], steps].flat().join('\n') };
+      return {
+        ...finding,
+        remedy: [finding.remedy ?? [], upgradeLines(evidence.snapshot), steps].flat().join('\n'),
+      };
     });
+}
+
+function upgradeLines(snapshot: ClusterSnapshot): string[] {
+  const upgrade = upgradeBeforeCopyCommands(snapshot);
+  return upgrade === null ? [] : [`${upgrade}.`];
 }
 
 function removalSteps(snapshot: ClusterSnapshot, machine: string | undefined): string[] {

@@ -7,6 +7,7 @@ import {
 } from '../model/data-operation.ts';
 import type { DataOperation } from '../model/data-operation.ts';
 import { knowsFeature } from '../model/feature-versions.ts';
+import { shortList } from '../text/first-few.ts';
 import type { ProblemEvidence, ProblemFinder } from './finding.ts';
 import { downClause, downServices } from './service-impact.ts';
 
@@ -104,4 +105,22 @@ export function failedRestoreAdvice(
   const undo = wayBackOf(snapshot, restore.unit, now).filter(({ code }) => code === 'undo');
   const repair = 'It did not come up after its restore. Correct the cause that its log shows.';
   return { remedy: [repair, ...undo.map(wayBackLine)].join('\n') };
+}
+
+/**
+ * A move or restore that fails can return to the old data only while their machine is in the cluster.
+ * Forgetting it would also start the units empty, although a complete copy may be on its way.
+ */
+export function adviceDuringOperation({ snapshot }: ProblemEvidence, id: string): string | null {
+  const operations = [...snapshot.dataOperations.values()].filter(
+    ({ unit, phase, original }) =>
+      phase !== 'over' && [original?.machine, snapshot.pins.get(unit)?.machine].includes(id),
+  );
+  if (operations.length === 0) return null;
+  const kinds = [...new Set(operations.map(({ kind }) => kind))].join(' or ');
+  const names = shortList(operations.map(({ unit }) => unit));
+  const data = operations.every(({ original }) => original?.machine === id)
+    ? 'the old data'
+    : 'data';
+  return `${id} has ${data}, so keep it in the cluster until the ${kinds} of ${names} has ended.`;
 }

@@ -1,5 +1,6 @@
 import { isMachineRole } from '../model/access.ts';
 import type { Identity, JoinToken } from '../model/access.ts';
+import { adviceDuringOperation } from './data-operation-problems.ts';
 import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
 
 const dayMs = 86_400_000;
@@ -68,7 +69,7 @@ function describeCertificate(
   return {
     title,
     why: `Without it, the machine cannot connect to the cluster.\n${renewal}`,
-    remedy: [...steps, ...(isUp ? [] : [forget])].join('\n'),
+    remedy: [...steps, ...(isUp ? [] : [adviceDuringOperation(evidence, id) ?? forget])].join('\n'),
   };
 }
 

@@ -3,6 +3,7 @@ import { currentFactsOf, unitsTiedTo } from '../data/directories.ts';
 import { advisedSteps, wayBackLine, wayBackOf } from '../data/way-back.ts';
 import { machineNeededBy } from '../model/data-operation.ts';
 import { shortList } from '../text/first-few.ts';
+import { adviceDuringOperation } from './data-operation-problems.ts';
 import { certificateExpiredOn, rejoinAdvice } from './expiry-problems.ts';
 import type { ProblemEvidence } from './finding.ts';
 import { absentMachineBlocking } from './unit-problems.ts';
@@ -36,7 +37,7 @@ function dataOnMachine({ snapshot, pending, now }: ProblemEvidence, id: string) 
     .map((unit) => advisedSteps(wayBackOf(snapshot, unit, now)))
     .filter((steps) => steps.length > 0);
   // Units without a backup that share their data have the same copies.
-  const distinct = new Map(ways.map((steps) => [steps[0]?.command, steps]));
+  const distinct = new Map(ways.map((steps) => [steps[0]?.command ?? steps[0]?.text, steps]));
   return { ways: [...distinct.values()], backedUp, unsaved };
 }
 
@@ -70,7 +71,7 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
     });
     steps.push(...lines);
   }
-  const keep = adviceDuringRestore(evidence, id);
+  const keep = adviceDuringOperation(evidence, id);
   if (unsaved.length > 0) {
     const names = shortList(unsaved);
     steps.push(
@@ -86,15 +87,4 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
   steps.push(`If it is lost for good, remove the machine from the cluster: ${forget}`);
   if (isServer) steps.push(`Then replace it: ${replaceServerCommand}`);
   return steps.join('\n');
-}
-
-/** A restore that fails can return to the old data only while their machine is in the cluster. */
-export function adviceDuringRestore({ snapshot }: ProblemEvidence, id: string): string | null {
-  const restores = [...snapshot.dataOperations.values()].filter(
-    ({ kind, phase, original }) =>
-      kind === 'restore' && phase !== 'over' && original?.machine === id,
-  );
-  if (restores.length === 0) return null;
-  const names = shortList(restores.map(({ unit }) => unit));
-  return `${id} has the old data, so keep it in the cluster until the restore of ${names} has ended.`;
 }

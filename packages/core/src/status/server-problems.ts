@@ -12,8 +12,9 @@ import {
 } from '../recovery/servers.ts';
 import type { SurveyedServer } from '../recovery/servers.ts';
 import { formatBytes } from '../text/quantities.ts';
+import { adviceDuringOperation } from './data-operation-problems.ts';
 import type { ProblemEvidence, ProblemFinder, ProblemFinding } from './finding.ts';
-import { adviceDuringRestore, downMachineRemedy, replaceServerCommand } from './lost-machine.ts';
+import { downMachineRemedy, replaceServerCommand } from './lost-machine.ts';
 import { planEtcdMaintenance } from './maintenance-turn.ts';
 
 /** Whether a machine may be down because it reboots as planned. */
@@ -79,11 +80,11 @@ function remedyOf(
     };
   }
   if (machine === null) return { remedy: 'Bring it back.' };
-  const keep = adviceDuringRestore(evidence, machine);
-  const warning = keep === null ? [] : [`# ${keep}`];
+  const keep = adviceDuringOperation(evidence, machine);
   return {
     remedy: downMachineRemedy(evidence, machine),
-    recovery: [...warning, `musterctl machine forget ${machine}`, replaceServerCommand],
+    recovery:
+      keep === null ? [`musterctl machine forget ${machine}`, replaceServerCommand] : [`# ${keep}`],
   };
 }
 

@@ -13,6 +13,7 @@ import {
   rescheduleDelayMs,
   cannotExecuteProgram,
   isFailoverHistory,
+  latestDataOperationOf,
   shortList,
 } from '@muster/core';
 import type {
@@ -225,7 +226,10 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
   }
   if (spec !== null) notes.push(...wayNotes(model, spec, holders));
   const pin = spec && stickyPinOf(snapshot, spec);
-  if (pin !== null && !model.hosts.has(pin)) {
+  const { kind, phase = 'over' } = latestDataOperationOf(snapshot, unit.name) ?? {};
+  if (pin !== null && !model.hosts.has(pin) && phase !== 'over')
+    notes.push(`a ${kind} of its data is unfinished: see musterctl status`);
+  else if (pin !== null && !model.hosts.has(pin)) {
     // Forgetting a machine removes a pin, but not another machine's note of it.
     const witness = [...snapshot.machines.values()].find((machine) =>
       machine.notes?.homes.some((note) => note.unit === unit.name && note.machine === pin),

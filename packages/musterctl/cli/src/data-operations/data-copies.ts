@@ -11,6 +11,7 @@ import { formatTable } from '@muster/cli-base/output/table';
 import { ageText } from '@muster/cli-base/output/time-text';
 import { awaitOutcome } from './carry-out.ts';
 import { followOperation } from './follow-operation.ts';
+import { warnOfLostMachine } from './say-price.ts';
 
 type Copy = DataCopiesBody['copies'][number];
 type NamedCopy = Pick<Copy, 'unit' | 'id'>;
@@ -69,6 +70,7 @@ export async function useCopy(
     const copy = await findCopy(context, named);
     terminal.printError(escapeControls(describe(copy)));
     terminal.printError(escapeControls(copy.price));
+    await warnOfLostMachine(context, copy.unit);
     await confirm(
       terminal,
       options,

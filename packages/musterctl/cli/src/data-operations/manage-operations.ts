@@ -12,12 +12,16 @@ import { ageText } from '@muster/cli-base/output/time-text';
 import { awaitOutcome } from './carry-out.ts';
 import { copyTable } from './data-copies.ts';
 import { followOperation } from './follow-operation.ts';
+import { warnOfLostMachine } from './say-price.ts';
 
 /** Implements `musterctl data status`. */
 export async function listOperations(context: CommandContext): Promise<void> {
   const operations = await context.connect().dataOperations();
   const copies = await context.connect().dataCopies();
-  const nameOf = await hostnameResolver(context.connect());
+  const presentName = await hostnameResolver(context.connect());
+  const known = (await context.connect().machineNames())?.machines ?? [];
+  const nameOf = (id: string): string =>
+    known.find((machine) => machine.id === id)?.hostname ?? presentName(id);
   const rows = operations.map((each) =>
     [
       each.unit,
@@ -42,10 +46,17 @@ function kindText({ kind, undo, copy }: DataOperationBody): string {
 function stateText({ phase, result, error, waitsFor, messages, bytes }: DataOperationBody): string {
   if (result === 'done') return result;
   if (result !== null)
-    return `${phase === 'over' ? result : 'unfinished'}: ${error?.replace(/\s+/g, ' ')}`;
+    return `${phase === 'over' ? result : 'unfinished'}: ${inOneLine(error ?? '')}`;
   if (waitsFor !== null) return `waiting: ${waitsFor}`;
   const step = messages.at(-1) ?? 'Preparing';
   return bytes === null ? step : `${step}: ${formatByteSize(bytes)}`;
+}
+
+function inOneLine(text: string): string {
+  return text
+    .trim()
+    .replace(/([^\s.:;,!?])\s*\n/g, '$1. ')
+    .replace(/\s+/g, ' ');
 }
 
 /** Implements `musterctl data cancel`. */
@@ -113,6 +124,7 @@ export async function undoRestore(
     const price =
       step?.text ?? `This will set aside all that ${unit} has written since its restore ${age} ago`;
     terminal.printError(escapeControls(`${price}.`));
+    await warnOfLostMachine(context, unit);
     await confirm(terminal, options, `Stop ${unit}, and return to its old data on ${home}?`);
   }
 

@@ -14,7 +14,7 @@ import { clientCluster, readClientOperation } from './client-cluster.ts';
 import { followOperation } from './follow-operation.ts';
 import { clusterIdentity, listSnapshots } from './list-snapshots.ts';
 import type { RepositoryAccess } from './list-snapshots.ts';
-import { sayRestorePrice } from './say-price.ts';
+import { sayRestorePrice, warnOfLostMachine } from './say-price.ts';
 
 interface DataRestoreRequest extends ConfirmOptions, RepositoryAccess {
   /** The beginning of a snapshot's id, or `empty`. */
@@ -83,6 +83,7 @@ export async function restoreData(
         ? id
         : await showSnapshot(context, { ...wish, ...options, snapshot: id }, plan);
     if (id === 'empty') warnOfJobsAfter(context, plan, 0);
+    await warnOfLostMachine(context, unit);
     const what = id === 'empty' ? 'without data' : 'with these data';
     await confirm(context.terminal, wish, `Stop ${unit}, and put it on ${hostname} ${what}?`);
   }

@@ -20,3 +20,15 @@ export async function sayRestorePrice(
   );
   if (better !== undefined) say(`warning: there are newer data. ${wayBackLine(better)}`);
 }
+
+/** A machine that is only cut off from the cluster may still run the unit, and accept writes. */
+export async function warnOfLostMachine(context: CommandContext, unit: string): Promise<void> {
+  const client = context.connect();
+  const pin = (await client.pins()).find((each) => each.unit === unit);
+  if (pin === undefined || (await client.machines()).some(({ id }) => id === pin.machine)) return;
+  context.terminal.printError(
+    escapeControls(
+      `Make sure that ${pin.hostname ?? pin.machine} is off. If it is only cut off, it may still run ${unit}.`,
+    ),
+  );
+}

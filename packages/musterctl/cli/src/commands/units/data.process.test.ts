@@ -49,3 +49,40 @@ test.each([
     err: `error: the old data of db.service are on node-9, which ${reason}\n`,
   });
 });
+
+describe('with a machine that is down', () => {
+  const [unit, id] = ['db.service', 'f'.repeat(32)];
+  const error = 'node-9 is down\ndb.service is back on node-1.\nSee musterctl status';
+  const copy = { unit, id: 'a:left', hostname: 'a', paths: [], writtenAt: null, price: 'Free.' };
+  const answers: Record<string, object> = {
+    'GET /v1/data-backups': { backups: [{ unit, units: [unit], project: null }] },
+    'GET /v1/data-operations': {
+      operations: [
+        { unit, units: [], kind: 'move', to: id, at: 0, phase: 'over', result: 'failed', error },
+      ],
+    },
+    'GET /v1/data-copies': { copies: [{ ...copy, bytes: null }], snapshots: [] },
+    'GET /v1/machine-names': { machines: [{ id, state: 'absent', hostname: 'node-9', names: [] }] },
+    'GET /v1/homes': { homes: [{ unit, machine: id, hostname: 'node-9' }] },
+    [`GET /v1/units/${unit}/data-restore-plan`]: { machine: 'a', from: null },
+  };
+
+  beforeEach(() => {
+    proxy.before = (call, answer) => {
+      if (call in answers) answer.end(JSON.stringify(answers[call]));
+    };
+  });
+
+  test('status names it, and keeps the lines of an error apart', async () => {
+    expect((await proxy.run('data status')).out).toMatch(
+      /move +node-9 .* failed: node-9 is down\. db.service is back on node-1\. See musterctl status\n/,
+    );
+  });
+
+  test.each(['use-copy db a:left', 'restore --empty db'])(
+    '"data %s" says to make sure that it is off',
+    async (command) => {
+      expect((await proxy.run(`data ${command}`)).err).toContain('Make sure that node-9 is off');
+    },
+  );
+});
