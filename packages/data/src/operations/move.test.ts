@@ -1,4 +1,5 @@
 import type { DataOperationState } from '@muster/core';
+import { LockRefusedError, MachineAbsentError } from './host.ts';
 import type { DataOperationHost } from './host.ts';
 import { DataMove } from './move.ts';
 import { initialState } from './state.ts';
@@ -55,4 +56,28 @@ test('a move that was being undone starts its units at once, also while errors a
   await expect(new DataMove(host as unknown as DataOperationHost).run()).rejects.toThrow('is full');
   expect(writeUnits).toHaveBeenCalledWith([{ name: 'db.service', desiredState: 'launched' }]);
   expect(shouldRetry).not.toHaveBeenCalled();
+});
+
+test('a move whose source is lost keeps a copy that a former leader has locked too long to check', async () => {
+  const units = ['db.service'];
+  const begun = initialState({ kind: 'move', unit: 'db.service', from: 'a', to: 'b', units }, 0);
+  const state = { ...begun, phase: 'reverting', attempts: 1, paths: ['/db'], error: 'a is down' };
+  const lock = jest.fn().mockRejectedValueOnce(new LockRefusedError('locked'));
+  const run = jest.fn();
+  const host = {
+    state: () => state,
+    save: async () => {},
+    assertInCharge: async () => {},
+    hostnameOf: String,
+    shouldRetry: async () => false,
+    helperOn: async (hostname: string) => {
+      if (hostname === 'a') throw new MachineAbsentError('a', 'a');
+      return { hostname };
+    },
+    steps: () => ({ lock, run }),
+    cluster: { pins: async () => [{ unit: 'db.service', machine: 'a' }] },
+  };
+  await expect(new DataMove(host as unknown as DataOperationHost).run()).rejects.toThrow('is down');
+  expect(lock).toHaveBeenCalled();
+  expect(run).not.toHaveBeenCalled();
 });

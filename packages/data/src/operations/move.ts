@@ -10,7 +10,7 @@ import {
 } from '@muster/core';
 import type { DataMovePlanBody } from '@muster/protocol';
 import type { DataMoveStep } from '../scripts/move-script.ts';
-import { MachineAbsentError } from './host.ts';
+import { LockRefusedError, MachineAbsentError } from './host.ts';
 import type { CopyOptions } from './host.ts';
 import { DataProcedure, linesOf } from './procedure.ts';
 import type { LockedMachine } from './procedure.ts';
@@ -87,13 +87,13 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     await this.writeState(launched, 'launched');
     if (await this.#mayBeOnlyCopy())
       await this.addToError(
-        `${host.hostnameOf(this.state.to)} keeps its complete copy: see musterctl status`,
+        `${host.hostnameOf(this.state.to)} keeps its copy: see musterctl status`,
       );
     else await this.cleanUp('discard');
     return true;
   }
 
-  /** Whether the new machine has a verified copy, while the old machine is down and may be lost. */
+  /** Whether the new machine may have a verified copy, while the old machine is down and may be lost. */
   async #mayBeOnlyCopy(): Promise<boolean> {
     const { attempts, to, paths } = this.state;
     if (attempts === 0) return false;
@@ -106,7 +106,8 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     const check = async () => (await this.machine(to)).run('assert-installed', paths);
     return this.retrying(check).then(
       () => true,
-      () => false,
+      // The lock of a former leader may end between this check and the removal.
+      (error: unknown) => error instanceof LockRefusedError,
     );
   }
 
