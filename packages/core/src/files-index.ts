@@ -36,9 +36,7 @@ export { downloadKey, fileSourceName, readFileSources } from './files/sources.ts
 export type { FileSource } from './files/sources.ts';
 export {
   sourcesWithDigests,
-  xFilesSectionName,
   isBundleOption,
-  mayHaveBundles,
   bundleDigestsBySource,
   readBundleLine,
   sourcesForArchitecture,
@@ -48,6 +46,7 @@ export {
   withMergedBundles,
   withOwnBundles,
 } from './files/bundle-lines.ts';
+export { xFilesSectionName, mayHaveBundles } from './files/bundle-section.ts';
 export type { SourceWithDigest } from './files/bundle-lines.ts';
 export {
   needsHostsFile,

@@ -1,18 +1,8 @@
 import type { Digest } from '../model/bundle.ts';
 import type { UnitFile, UnitOption } from '../unit-file/parser.ts';
+import { mayHaveBundles, xFilesSectionName } from './bundle-section.ts';
 import { fileSourceName, readFileSources } from './sources.ts';
 import type { FileSource } from './sources.ts';
-
-/**
- * musterctl adds this section to the stored text, with one `Tree=` line for each source. Changed
- * files thus change the text, so plans, rollouts and undo need no special handling for them.
- */
-export const xFilesSectionName = 'X-Files';
-
-/** Whether a normalised unit file may name bundles. This quick test avoids parsing it. */
-export function mayHaveBundles(text: string): boolean {
-  return text.includes(`[${xFilesSectionName}]\n`);
-}
 
 /**
  * With `Assets=`, the line of a source names a bundle that also has files of earlier versions. A

@@ -1,4 +1,4 @@
-import { mayHaveBundles } from '../files/bundle-lines.ts';
+import { mayHaveBundles } from '../files/bundle-section.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Digest } from '../model/bundle.ts';
 import { shortList } from '../text/first-few.ts';

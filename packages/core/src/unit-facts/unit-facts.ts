@@ -1,7 +1,8 @@
 import { laterConfinedLine } from '../confinement/later-lines.ts';
 import { readConfinedMark } from '../confinement/mark.ts';
 import { withoutSandbox } from '../confinement/sandbox.ts';
-import { sourcesWithDigests, xFilesSectionName, mayHaveBundles } from '../files/bundle-lines.ts';
+import { sourcesWithDigests } from '../files/bundle-lines.ts';
+import { xFilesSectionName, mayHaveBundles } from '../files/bundle-section.ts';
 import type { SourceWithDigest } from '../files/bundle-lines.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { readBackupPolicy } from '../options/backup.ts';
