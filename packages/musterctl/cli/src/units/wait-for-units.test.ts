@@ -9,6 +9,9 @@ import { waitForUnits } from './wait-for-units.ts';
 const id = 'a'.repeat(32);
 const pending = [{ unit: 'web.service', why: `deactivating (stop) on ${id}` }];
 
+// Other test files share this module's state.
+afterAll(() => setMachineHostNames(new Map(), 'everywhere'));
+
 test.each([
   ['everywhere', 'node-1'],
   ['sentences', id],

@@ -3,8 +3,7 @@ import { clusterProblemLines } from '@muster/cli-base/output/problem-lines';
 import { withAdviceForSync } from './attempt-lines.ts';
 
 function adviceFor(unit: string, attempt: object): string[] {
-  // The test files of a worker share the known host names, so this id is one that no other uses.
-  const example = { unit, machine: '7d41c9e2'.repeat(4), since: 0 };
+  const example = { unit, machine: 'a'.repeat(32), since: 0 };
   const problem = {
     key: 'k',
     unitCount: 1,
@@ -33,6 +32,6 @@ test('the advice for a failed sync says what a deployer may read, and what needs
 
 test("the project's own units keep their advice", () => {
   expect(adviceFor('shop-web.service', { lastFailure: 'build' })).toEqual([
-    'Read its log: musterctl journal --machine 7d41c9e2 shop-web.service',
+    'Read its log: musterctl journal --machine aaaaaaaa shop-web.service',
   ]);
 });
