@@ -1,34 +1,80 @@
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { messageOf } from '@muster/core';
 import { describeFsError, quoteWord } from '@muster/project-files';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import type { NodePin } from './node-pin.ts';
-import type { TemplateValues } from './stack-templates.ts';
+import type { ScheduledJob } from './cron-line.ts';
+import type { DatabaseName, TemplateValues } from './stack-templates.ts';
 
-export interface Choices {
+/** What the user has asked `new` for, as plain data. Commands are for `sh`. */
+export interface ApplicationRequest {
+  readonly stack: string;
+  /** Whether `new` has found the stack itself. */
+  readonly isDetected?: boolean;
   readonly project: string;
-  readonly hasPostgres: boolean;
-  /** A command for `sh`. */
-  readonly migrate: string | undefined;
-  /** The commands of the workers, also for `sh`. */
+  readonly host: string;
+  readonly databases: readonly DatabaseName[];
+  /** Further lines of the database's secret, as `NAME=VALUE`. */
+  readonly databaseVariables: readonly string[];
+  readonly start?: string | undefined;
+  readonly migrate?: string | undefined;
   readonly workers: readonly string[];
+  readonly cronLines: readonly string[];
+  /** The value of `Check=`. */
+  readonly check?: string | undefined;
   /** Whether a machine installs the dependencies and builds. */
   readonly build: boolean;
-  /** The runtime of a Node.js application that is built. */
-  readonly nodePin: NodePin | undefined;
+  /** The value of `--node`. */
+  readonly node?: string | undefined;
+  /** Whether to write units that probably cannot serve. */
+  readonly force: boolean;
 }
 
+/** A request with the migration and the workers of the Procfile. */
+export interface Choices extends ApplicationRequest {
+  readonly hasPostgres: boolean;
+  readonly jobs: readonly ScheduledJob[];
+}
+
+export interface StartCommand {
+  /** A command for `sh`. */
+  readonly command: string;
+  /** The option, file or framework that it comes from. */
+  readonly origin: string;
+}
+
+/** What the reader of a stack has found out. */
 export interface Application {
+  /** These replace the defaults of `planApplicationProject`. */
   readonly values: TemplateValues;
-  /** The `ExecStart=` of each worker. */
-  readonly workers: readonly string[];
+  /** The folders in templates/parts that build it. */
+  readonly parts: readonly string[];
+  /** The Debian packages that the machines need. */
+  readonly packages: readonly string[];
+  /** Turns the command of a migration, worker or job into the value that its unit runs. */
+  readonly toExecLine: (command: string) => string;
+  /** What was chosen, and why. */
+  readonly notes: readonly string[];
   /** The problems that the user has to solve before the first deploy. */
   readonly warnings: readonly string[];
 }
 
+/** Returns the commands that the units run beside the web server. */
+export function otherCommands({ migrate, workers, jobs }: Choices): string[] {
+  return [...(migrate ? [migrate] : []), ...workers, ...jobs.map(({ command }) => command)];
+}
+
+export function startNote({ command, origin }: StartCommand): string {
+  return `The web server runs "${command}", from ${origin}.`;
+}
+
 export interface PackageJson {
+  readonly name?: unknown;
   readonly scripts?: Readonly<Record<string, unknown>>;
-  readonly engines?: { readonly node?: unknown };
+  readonly engines?: Readonly<Record<string, unknown>>;
+  readonly packageManager?: unknown;
+  readonly devEngines?: unknown;
+  readonly volta?: unknown;
   readonly dependencies?: object;
   readonly devDependencies?: object;
   readonly workspaces?: unknown;
@@ -36,7 +82,7 @@ export interface PackageJson {
 
 export function readIfPresent(path: string): string | null {
   try {
-    return readFileSync(path, 'utf8');
+    return readFileSync(path, 'utf8').replace(/^\uFEFF/, '');
   } catch (cause) {
     const { code, text } = describeFsError(cause);
     if (code === 'ENOENT') return null;
@@ -44,12 +90,13 @@ export function readIfPresent(path: string): string | null {
   }
 }
 
-export function readPackageJson(): PackageJson {
-  const text = readIfPresent('package.json') ?? '{}';
+export function readPackageJson(folder = '.'): PackageJson {
+  const path = join(folder, 'package.json');
+  const text = readIfPresent(path) ?? '{}';
   try {
     return JSON.parse(text.trim()) ?? {};
   } catch (cause) {
-    throw new CommandFailedError(`package.json is not valid JSON: ${messageOf(cause)}`, { cause });
+    throw new CommandFailedError(`${path} is not valid JSON: ${messageOf(cause)}`, { cause });
   }
 }
 

@@ -45,7 +45,7 @@ export function readWantedNode(): WantedNode | null {
     const text = readIfPresent(origin)?.replace(/#.*/g, '').trim().toLowerCase();
     if (text) return { range: parseNodeVersion(text) ?? nvmAliases.get(text) ?? text, origin };
   }
-  const range = readPackageJson().engines?.node;
+  const range = readPackageJson().engines?.['node'];
   return typeof range === 'string' ? { range, origin: 'package.json' } : null;
 }
 

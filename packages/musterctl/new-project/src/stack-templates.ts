@@ -1,35 +1,25 @@
 import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { ScheduledJob } from './cron-line.ts';
 
 /** Set by the build: the result of `readTemplates` in scripts/build/read-templates.mjs. */
 declare const MUSTER_TEMPLATES: string | undefined;
 
 /** Each stack is a folder of packages/musterctl/new-project/templates. */
-export const stackNames = ['static', 'node', 'nextjs', 'django', 'php', 'binary', 'container'];
+export const stackNames = [
+  'static',
+  'node',
+  'nextjs',
+  'django',
+  'python',
+  'php',
+  'binary',
+  'container',
+];
 
 /** Each database is a folder of packages/musterctl/new-project/templates/parts. */
 export const databaseNames = ['postgres', 'redis'] as const;
 export type DatabaseName = (typeof databaseNames)[number];
 const unitSuffixes: Record<DatabaseName, string> = { postgres: 'db', redis: 'redis' };
-
-/** The stacks that a machine can build, each with the folders in parts that have its scripts. */
-export const buildParts: Readonly<Record<string, readonly string[]>> = {
-  node: ['node-build'],
-  nextjs: ['node-build', 'nextjs-build'],
-  django: ['python-build'],
-};
-
-/** The Debian packages of stacks and databases. Others need none, or explain theirs in a note. */
-const debianPackages: Readonly<Record<string, string>> = {
-  static: 'caddy',
-  node: 'nodejs',
-  nextjs: 'nodejs',
-  php: 'php-fpm,caddy',
-  container: 'podman,catatonit',
-  libatomic: 'libatomic1',
-  'python-build': 'python3-venv',
-  postgres: 'postgresql',
-  redis: 'redis-server',
-};
 
 /**
  * A template has `{{name}}` for a value. The lines from `{{#name}}` to `{{/name}}` are kept only if
@@ -37,15 +27,19 @@ const debianPackages: Readonly<Record<string, string>> = {
  */
 export type TemplateValues = Readonly<Record<string, string | boolean | undefined>>;
 
-interface TemplateRequest {
+export interface TemplateRequest {
   readonly stack: string;
   readonly project: string;
   readonly host: string;
   readonly databases: readonly DatabaseName[];
+  /** The folders in parts that build the application. */
+  readonly parts: readonly string[];
   /** `migrate` adds the job with that command, and `sticky` makes the web server a single unit. */
   readonly values: TemplateValues;
   /** The `ExecStart=` of each worker. */
   readonly workers: readonly string[];
+  /** Their commands are values of `ExecStart=` too. */
+  readonly jobs: readonly ScheduledJob[];
 }
 
 export interface StackTemplate {
@@ -55,19 +49,17 @@ export interface StackTemplate {
   readonly ignore: string | undefined;
   /** The steps that the user has to take before the first deploy, one on each line. */
   readonly notes: string;
-  /** The Debian packages for `setup --install`. */
-  readonly packages: readonly string[];
 }
 
-/** Returns the files of a stack, its databases, its migration and its workers. */
+/** Returns the files of a stack, its build, its databases, and its other commands. */
 export function fillStackTemplate(request: TemplateRequest): StackTemplate {
   const values: TemplateValues = { ...request.values, ...connectionValues(request) };
-  const scripts = values['build'] ? (buildParts[request.stack] ?? []) : [];
-  const parts = [...scripts, ...request.databases];
-  const folders = [request.stack, ...parts.map((name) => `parts/${name}`)];
-  const files = folders.flatMap((folder) => fillFolder(folder, { ...request, values }));
+  const parts = [...request.parts, ...request.databases].map((name) => `parts/${name}`);
+  const files = [request.stack, ...parts].flatMap((folder) =>
+    fillFolder(folder, { ...request, values }),
+  );
 
-  // The migration and the workers run among the web server's files, and with its variables.
+  // The other commands run among the web server's files, and with its variables.
   const [, web = ''] = files.find(([path]) => /-web@?\.\w+$/.test(path)) ?? [];
   const shared = {
     ...values,
@@ -78,43 +70,39 @@ export function fillStackTemplate(request: TemplateRequest): StackTemplate {
       .join('\n'),
     django: request.stack === 'django',
   };
-  if (values['migrate'])
-    files.push(...fillFolder(partFolder(request, 'migrate'), { ...request, values: shared }));
-  files.push(...fillWorkers({ ...request, values: shared }));
+  files.push(...fillCommandUnits({ ...request, values: shared }));
 
+  // A part can add lines to a file of the stack, as a build does to muster.yaml.
+  const joined = new Map<string, string>();
+  for (const [path, text] of files) joined.set(path, (joined.get(path) ?? '') + text);
   return {
-    units: new Map(files.filter(([path]) => path.startsWith('units/'))),
-    ignore: new Map(files).get('.musterignore') || undefined,
-    notes: files.flatMap(([path, text]) => (path === 'NOTES.txt' ? text : [])).join(''),
-    packages: [runtimeOf(request), ...parts].flatMap(
-      (name) => debianPackages[name]?.split(',') ?? [],
-    ),
+    units: new Map([...joined].filter(([path]) => path.startsWith('units/'))),
+    ignore: joined.get('.musterignore') || undefined,
+    notes: joined.get('NOTES.txt') ?? '',
   };
 }
 
-function partFolder({ stack }: TemplateRequest, part: 'migrate' | 'worker'): string {
-  return stack === 'container' ? `parts/container-${part}` : `parts/${part}`;
-}
-
-/** Returns the key in `debianPackages` of what the stack's runtime needs. */
-function runtimeOf({ stack, values }: TemplateRequest): string {
-  if (!values['runtime']) return stack;
-  return values['needsLibatomic'] ? 'libatomic' : 'pinned';
-}
-
-/** The first worker is called PROJECT-worker, and the second PROJECT-worker-2. */
-function fillWorkers(request: TemplateRequest): [path: string, text: string][] {
-  return request.workers.flatMap((command, index) => {
-    const files = fillFolder(partFolder(request, 'worker'), {
-      ...request,
-      values: { ...request.values, command },
-    });
+/** The first worker is called PROJECT-worker, and the second PROJECT-worker-2. Jobs go likewise. */
+function fillCommandUnits(request: TemplateRequest): [path: string, text: string][] {
+  const prefix = request.stack === 'container' ? 'container-' : '';
+  const fill = (part: string, index: number, more: TemplateValues) => {
     const suffix = index === 0 ? '' : `-${index + 1}`;
-    return files.map(([path, text]): [string, string] => [
-      path.replace(/(?=\.\w+$)/, suffix),
-      text,
-    ]);
-  });
+    return fillFolder(`parts/${part}`, {
+      ...request,
+      values: { ...request.values, ...more, suffix },
+    }).map(([path, text]): [string, string] => [path.replace(/(?=\.\w+$)/, suffix), text]);
+  };
+
+  return [
+    ...(request.values['migrate'] ? fill(`${prefix}migrate`, 0, {}) : []),
+    ...request.workers.flatMap((command, index) => fill(`${prefix}worker`, index, { command })),
+    ...request.jobs.flatMap(({ command, calendars }, index) => [
+      ...fill(`${prefix}job`, index, { command }),
+      ...fill('job-timer', index, {
+        calendars: calendars.map((each) => `OnCalendar=${each}`).join('\n'),
+      }),
+    ]),
+  ];
 }
 
 /** Returns the values that connect the application with its variables, databases and migration. */

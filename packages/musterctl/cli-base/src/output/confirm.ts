@@ -31,6 +31,14 @@ export async function askYesOrNo(question: string): Promise<boolean> {
   return /^y(?:es)?$/i.test(answer.trim());
 }
 
+/** Returns the index of the chosen line, or -1. The caller checks that there is a terminal. */
+export async function askForChoice(heading: string, choices: readonly string[]): Promise<number> {
+  const lines = choices.map((choice, index) => `  ${index + 1}  ${choice}\n`);
+  process.stderr.write(`${heading}\n${lines.join('')}`);
+  const answer = (await ask(`Which one? [1-${choices.length}] `)).trim();
+  return choices.findIndex((_, index) => String(index + 1) === answer);
+}
+
 /** Resolves with '' if the input ends, for example with Ctrl-D. */
 function ask(question: string): Promise<string> {
   const lines = createInterface({ input: process.stdin, output: process.stderr });

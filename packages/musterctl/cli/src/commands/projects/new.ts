@@ -1,36 +1,22 @@
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
-import { describeFsError, readEnabledUnits } from '@muster/project-files';
+import { basename } from 'node:path';
+import { readEnabledUnits } from '@muster/project-files';
 import { Argument, InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { reservedNameProblem } from '@muster/core';
 import { exactHostProblem } from '@muster/core/routes';
-import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
+import { UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import {
-  chooseNodePin,
-  parseNodeVersion,
-  updateNodePin,
-} from '@muster/new-project/choose-node-pin';
+import type { ApplicationRequest } from '@muster/new-project/application-files';
+import { parseNodeVersion, updateNodePin } from '@muster/new-project/choose-node-pin';
+import { detectStack, nothingFoundMessage } from '@muster/new-project/detect-stack';
 import { createPostgresFolder, updatePostgresFolder } from '@muster/new-project/postgres-folder';
-import { readApplication } from '@muster/new-project/read-application';
-import { setupNotes } from '@muster/new-project/setup-notes';
-import {
-  buildParts,
-  databaseNames,
-  fillStackTemplate,
-  stackNames,
-  templateFileMode,
-} from '@muster/new-project/stack-templates';
-import type { DatabaseName, StackTemplate } from '@muster/new-project/stack-templates';
-import {
-  assertNoSettings,
-  subfolderCommands,
-  writeUnitsProject,
-} from '@muster/new-project/units-folder';
+import { databaseNames, stackNames } from '@muster/new-project/stack-templates';
+import type { DatabaseName } from '@muster/new-project/stack-templates';
+import { assertNoSettings, writeUnitsProject } from '@muster/new-project/units-folder';
+import { writeApplicationProject } from '@muster/new-project/write-application-project';
 import type { NewSyncOptions } from '@muster/deploy/sync/sync-folder';
 import { withSyncOptions } from '@muster/deploy/sync/sync-options';
 
@@ -38,12 +24,14 @@ interface NewOptions extends NewSyncOptions {
   readonly project?: string;
   readonly host?: string;
   readonly with?: readonly DatabaseName[];
+  readonly start?: string;
   readonly migrate?: string;
   readonly worker?: readonly string[];
+  readonly cron?: readonly string[];
   readonly check?: string;
   readonly dbVariable?: readonly string[];
-  /** False after `--no-build`. */
-  readonly build: boolean;
+  readonly build?: boolean;
+  readonly force?: boolean;
   readonly node?: string;
   readonly update?: boolean;
 }
@@ -54,7 +42,7 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
     .addArgument(
       new Argument(
         '[stack]',
-        'the kind of application, units (the default), postgres, or sync',
+        'the kind of application, units, postgres, or sync (default: what the files show)',
       ).choices([...stackNames, 'units', 'postgres', 'sync']),
     )
     .argument('[url]', 'for sync: the repository to follow, as for git clone')
@@ -65,12 +53,18 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
         .choices(databaseNames)
         .argParser(addDatabases),
     )
+    .option('--start <command>', 'the shell command of the web server', parseCommand)
     .option(
       '--migrate <command>',
       'run this shell command once before each new version',
       parseCommand,
     )
-    .option('--worker <command>', 'keep this shell command running; can be repeated', addWorker)
+    .option('--worker <command>', 'keep this shell command running; can be repeated', addCommand)
+    .option(
+      '--cron <line>',
+      "run a job on a schedule, as in '0 3 * * * node report.js'; can be repeated",
+      addCommand,
+    )
     .option('--check <path>', 'the path of the health check, if / redirects', parseCheckPath)
     .option(
       '--db-variable <name=value>',
@@ -82,12 +76,14 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
       'the Node.js to pin (default: that of .nvmrc or engines, or 24)',
       parseNode,
     )
+    .option('--build', 'let a machine build a static site or a Go module')
     .option('--no-build', 'send this folder as it is, for the runtime that the machines have')
+    .option('--force', 'write the units even if they probably cannot serve')
     .option(
       '--update',
       'move the pinned Node.js to its newest release, or renew "postgres" or "sync"',
     );
-  addSyncOptions(verb).action(async (stack: string = 'units', url?: string) => {
+  addSyncOptions(verb).action(async (stack?: string, url?: string) => {
     const options = verb.optsWithGlobals<NewOptions>();
     if (stack !== 'sync') refuseSyncArguments(verb, url);
     const lines = await write(stack, { ...options, ...(url && { url }) }, context);
@@ -124,22 +120,52 @@ async function writeSync(options: NewOptions, terminal: Terminal): Promise<strin
 }
 
 async function write(
-  stack: string,
+  named: string | undefined,
   options: NewOptions,
   context: CommandContext,
 ): Promise<string[]> {
   const { terminal } = context;
-  if (!options.build && !(stack in buildParts))
-    throw new UsageError(`--no-build is only for ${Object.keys(buildParts).join(', ')}`);
-  if (options.node !== undefined && !pinsNode(stack, options))
-    throw new UsageError('--node is only for node and nextjs, without --no-build');
+  if (named !== undefined) assertOptionsFit(named, options);
+  if (named === 'postgres') return writePostgres(options);
+  if (named === 'sync') return writeSync(options, terminal);
+  if (options.update) return update(named ?? 'node', options, terminal);
+  if (named === 'units') return writeUnits(options);
+  if (named !== undefined) return writeApplicationProject(requestOf(named, options), context);
 
-  if (stack === 'postgres') return writePostgres(options);
-  if (stack === 'sync') return writeSync(options, terminal);
-  if (stack === 'units' && !options.update) return writeUnits(options);
-  if (!options.update) return writeStack(stack, options, context);
+  assertNoSettings();
+  const { stack, what, evidence, needsBuildOption } = await detectStack(terminal);
+  assertOptionsFit(stack, options);
+  if (stack === 'units') return writeUnits(options);
+  terminal.print(`Found ${what}, for the stack ${stack}: ${evidence}.`);
+  const detected = needsBuildOption ? { build: true, ...options } : options;
+  return writeApplicationProject({ ...requestOf(stack, detected), isDetected: true }, context);
+}
 
-  if (!pinsNode(stack, options))
+/** The stacks that a machine can build, and whether it does so unless an option says otherwise. */
+const buildsByDefault = new Map([
+  ['node', true],
+  ['nextjs', true],
+  ['django', true],
+  ['python', true],
+  ['static', false],
+  ['binary', false],
+]);
+
+function assertOptionsFit(stack: string, { build, node }: NewOptions): void {
+  if (build !== undefined && !buildsByDefault.has(stack)) {
+    const stacks = [...buildsByDefault.keys()].join(', ');
+    throw new UsageError(`--${build ? '' : 'no-'}build is only for ${stacks}`);
+  }
+  if (node !== undefined && !pinsNode(stack, build))
+    throw new UsageError('--node is only for node, nextjs and static, without --no-build');
+}
+
+function pinsNode(stack: string, build: boolean | undefined): boolean {
+  return build !== false && ['node', 'nextjs', 'static'].includes(stack);
+}
+
+function update(stack: string, options: NewOptions, terminal: Terminal): Promise<string[]> {
+  if (!pinsNode(stack, options.build))
     throw new UsageError('--update is only for node, nextjs, postgres and sync');
   const given = givenApplicationOption(options);
   if (given !== undefined)
@@ -150,14 +176,7 @@ async function write(
 function writeUnits(options: NewOptions): string[] {
   assertNoSettings();
   const folder = readEnabledUnits();
-  if (folder === null) {
-    const commands = subfolderCommands().map((command) => `\n  ${command}`);
-    const below =
-      commands.length === 0 ? '' : `\nFor the units in subfolders, run:${commands.join('')}`;
-    throw new UsageError(
-      `this folder has no unit files. For an application, name its stack, as in "musterctl new node": ${stackNames.join(', ')}${below}`,
-    );
-  }
+  if (folder === null) throw new UsageError(nothingFoundMessage());
 
   const { project: _project, ...others } = options;
   const given = givenApplicationOption(others);
@@ -166,64 +185,32 @@ function writeUnits(options: NewOptions): string[] {
   return writeUnitsProject(folder, chooseNames(options).project);
 }
 
-function pinsNode(stack: string, { build }: NewOptions): boolean {
-  return build && (stack === 'node' || stack === 'nextjs');
-}
-
-async function writeStack(
-  stack: string,
-  options: NewOptions,
-  context: CommandContext,
-): Promise<string[]> {
-  const { terminal } = context;
-  const { project, host } = chooseNames(options);
-  const { with: databases = [], migrate, worker: workers = [], dbVariable = [] } = options;
-  const hasPostgres = databases.includes('postgres');
-  if (databases.length + workers.length > 0 || migrate !== undefined)
-    assertTakesParts(stack, project);
-  if (dbVariable.length > 0 && !hasPostgres)
-    throw new UsageError('--db-variable needs --with postgres');
-
-  const build = options.build && stack in buildParts;
-  const node = pinsNode(stack, options) ? await chooseNodePin(options.node, terminal) : undefined;
-  const choices = { project, hasPostgres, migrate, workers, build, nodePin: node?.pin };
-  const application = readApplication(stack, choices);
-  const values = {
-    ...application.values,
-    build,
-    hasEnvFile: existsSync('.env'),
-    hasDist: existsSync(stack === 'binary' ? `dist/${project}` : 'dist'),
-    check: options.check ?? (stack === 'django' ? '/admin/login/' : '/'),
-    databaseVariables: dbVariable
-      .map((variable) => `GenerateSecret=${project}-db-url ${variable}`)
-      .join('\n'),
-    databaseFlags: dbVariable.map((variable) => ` --env=${variable.split('=')[0]}`).join(''),
+function requestOf(stack: string, options: NewOptions): ApplicationRequest {
+  const { start, migrate, check, node } = options;
+  return {
+    stack,
+    ...chooseNames(options),
+    databases: options.with ?? [],
+    databaseVariables: options.dbVariable ?? [],
+    start,
+    migrate,
+    workers: options.worker ?? [],
+    cronLines: options.cron ?? [],
+    check,
+    build: options.build ?? buildsByDefault.get(stack) ?? false,
+    node,
+    force: options.force ?? false,
   };
-  const template = fillStackTemplate({ ...application, stack, project, host, databases, values });
-
-  const { written, steps } = writeTemplate(template);
-  steps.unshift(...(node?.notes ?? []));
-  steps.push(...new Set(application.warnings.map((warning) => `Warning: ${warning}`)));
-  const notes = [...template.notes.split('\n').filter(Boolean), ...steps];
-  const setup = await setupNotes(context, template.packages);
-  return [
-    `Wrote the project ${project} for https://${host}/:`,
-    ...written.map((path) => `  ${path}`),
-    '',
-    notes.length === 0
-      ? 'Deploy it with "musterctl apply units".'
-      : 'Check these, and then run "musterctl apply units":',
-    ...notes.map((note) => `- ${note}`),
-    ...(setup.length === 0 ? [] : ['', ...setup]),
-  ];
 }
 
 const applicationOptions = new Map([
   ['project', '--project'],
   ['host', '--host'],
   ['with', '--with'],
+  ['start', '--start'],
   ['migrate', '--migrate'],
   ['worker', '--worker'],
+  ['cron', '--cron'],
   ['check', '--check'],
   ['dbVariable', '--db-variable'],
 ]);
@@ -280,7 +267,7 @@ function parseNode(value: string): string {
   throw new InvalidArgumentError('It needs a version, such as 22 or 22.11.0.');
 }
 
-function addWorker(value: string, earlier: readonly string[] = []): string[] {
+function addCommand(value: string, earlier: readonly string[] = []): string[] {
   return [...earlier, parseCommand(value)];
 }
 
@@ -299,55 +286,4 @@ function addDatabaseVariable(value: string, earlier: readonly string[] = []): st
   if (/^(?:DATABASE_URL|PORT|PATH)=/.test(value))
     throw new InvalidArgumentError('The database itself reads this variable, so choose another.');
   return [...earlier, value.replaceAll('{password}', '{random}')];
-}
-
-/** The name of a database's unit is a DNS label, and a part of the path of its socket. */
-const maxProjectWithDatabase = 50;
-
-function assertTakesParts(stack: string, project: string): void {
-  if (stack === 'static')
-    throw new UsageError(
-      'a static site runs no program, so it takes no --with, --migrate or --worker',
-    );
-  if (project.length > maxProjectWithDatabase)
-    throw new UsageError(
-      `with a database or a job, --project takes up to ${maxProjectWithDatabase} characters`,
-    );
-}
-
-/** Writes all files or none, and replaces none. Returns their paths, and what is left to do. */
-function writeTemplate({ units, ignore }: StackTemplate): { written: string[]; steps: string[] } {
-  let isOwn = false;
-  try {
-    mkdirSync('units');
-    isOwn = true;
-    for (const [path, text] of units) {
-      mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, text, { mode: templateFileMode(text) });
-    }
-    const written = [...units.keys()];
-    if (ignore === undefined) return { written, steps: [] };
-    if (writeUnlessPresent('.musterignore', ignore))
-      return { written: [...written, '.musterignore'], steps: [] };
-    const lines = ignore.trimEnd().replaceAll('\n', ' ');
-    return { written, steps: [`Your .musterignore was kept. It should have the lines: ${lines}`] };
-  } catch (cause) {
-    if (isOwn) rmSync('units', { recursive: true, force: true });
-    const { code, text } = describeFsError(cause);
-    const message =
-      code === 'EEXIST'
-        ? '"units" exists already, and nothing was written: move it away, or use another folder'
-        : `cannot write into ${process.cwd()}: ${text}`;
-    throw new CommandFailedError(message, { cause });
-  }
-}
-
-function writeUnlessPresent(path: string, text: string): boolean {
-  try {
-    writeFileSync(path, text, { flag: 'wx' });
-    return true;
-  } catch (error) {
-    if (describeFsError(error).code === 'EEXIST') return false;
-    throw error;
-  }
 }

@@ -1,0 +1,1 @@
+    - scripts/build-nextjs.sh:/srv/build-nextjs.sh

@@ -1,0 +1,14 @@
+# A machine runs this in a copy of the sources, and Files= in the units names the result.
+build:
+{{#omitDev}}
+  # Remove --omit-dev if the units need the devDependencies.
+  command: bash /srv/{{buildScript}} --omit-dev
+{{/omitDev}}
+{{^omitDev}}
+  command: bash /srv/{{buildScript}}
+{{/omitDev}}
+  # The build gets only these variables of "musterctl env".
+  variables: [{{buildVariables}}]
+  files:
+    - scripts/build-node.sh:/srv/build-node.sh
+{{buildRuntime}}
