@@ -140,6 +140,13 @@ export const frameworks: readonly Framework[] = [
     packages: ['@remix-run/serve'],
     start: 'remix-serve build/server/index.js',
   },
+  { name: 'Nitro', stack: 'node', packages: ['nitro'], start: 'node .output/server/index.mjs' },
+  {
+    name: 'TanStack Start',
+    stack: 'node',
+    packages: ['@tanstack/react-start'],
+    obstacle: 'it has no server for Node.js. Add the package nitro, and its plugin for Vite',
+  },
   { name: 'Nest', stack: 'node', packages: ['@nestjs/core'], start: 'node dist/main' },
   {
     name: 'Angular',
@@ -217,7 +224,7 @@ export const developmentServers: readonly RegExp[] = [
   /^(?:nest start|ng serve|react-scripts start|craco start|vue-cli-service serve)\b/,
   /^(?:next|nuxt|nuxi|astro|remix|react-router|svelte-kit|vinxi|wrangler|vercel|netlify) dev\b/,
   /^(?:vite|next|nuxt|parcel)(?: -.*)?$/,
-  /^vite (?:dev|serve|preview)\b|^astro preview\b|^parcel (?!build)/,
+  /^vite (?:dev|serve|preview)\b|^(?:astro|nux[ti]) preview\b|^nux[ti] start\b|^parcel (?!build)/,
   /^(?:gatsby develop|docusaurus start|nx serve|webpack serve|webpack-dev-server)\b/,
   /^(?:nodemon|ts-node-dev|tsnd|tsx watch)\b/,
   /^(?:node|bun|tsx|(?:@11ty\/)?eleventy)\b.* --(?:watch|hot|serve)\b/,

@@ -10,6 +10,8 @@ test('an import leaves out every variable that it could override in a template',
     .filter((text) => text.includes('{{variables}}'))
     .flatMap((text) => text.match(/(?<=^Environment=).*/gm) ?? [])
     .flatMap(splitArguments)
+    // A framework's variables, such as HOST, mean other things to other applications.
+    .filter((word) => !word.startsWith('{{'))
     .map((word) => word.replace(/=.*/, ''));
   expect(names).toContain('NODE_ENV');
   expect(names.filter((name) => !templateVariables.includes(name))).toEqual([]);
