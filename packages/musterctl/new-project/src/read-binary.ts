@@ -1,13 +1,18 @@
 import { existsSync } from 'node:fs';
 import { execLine } from './application-files.ts';
 import type { Application, Choices } from './application-files.ts';
+import { readGoModule } from './read-go-module.ts';
 
-export function readBinary({ project }: Choices): Application {
+export function readBinary(choices: Choices): Application {
+  if (choices.build) return readGoModule(choices);
+
+  const { project, start } = choices;
+  const toExecLine = (command: string): string => execLine(withShippedBinary(project, command));
   return {
-    values: { hasDist: existsSync(`dist/${project}`) },
+    values: { hasDist: existsSync(`dist/${project}`), start: start && toExecLine(start) },
     parts: [],
     packages: [],
-    toExecLine: (command) => execLine(withShippedBinary(project, command)),
+    toExecLine,
     notes: [],
     warnings: [],
   };

@@ -1,0 +1,5 @@
+project: my-app
+{{^sticky}}
+units:
+  my-app-web@: 2 # the number of instances
+{{/sticky}}
