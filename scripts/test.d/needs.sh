@@ -38,6 +38,8 @@ programs_of() {
     libdeflate) echo libdeflate-gzip:libdeflate-tools ;;
     nft) echo nft:nftables ;;
     promtool) echo promtool:prometheus ;;
+    go) echo go:golang-go ;;
+    python-venv) echo /usr/share/doc/python3-venv:python3-venv ;;
     age | caddy | catatonit | chromium | curl | fish | git | haproxy | jq | lego | nginx | restic | rsync | strace | tmux | zsh) echo "$1:$1" ;;
     man) echo lowdown:lowdown man:man-db ;;
     packaged-etcd) echo curl:curl ar:binutils xz:xz-utils ;;

@@ -52,11 +52,20 @@ export function readPythonRuntime(
     },
     parts: build ? ['python-build'] : [],
     packages: build ? ['python3-venv'] : [],
-    // The units have the environment in their PATH, and none of these programs.
-    toExecLine: (command) => execLine(command.replace(/\b(?:uv|poetry|pipenv) run (?!-)/g, '')),
+    toExecLine: (command) => execLine(forUnit(command, build)),
     notes,
     warnings,
   };
+}
+
+function forUnit(command: string, build: boolean): string {
+  // The units have the environment in their PATH, and none of these programs.
+  const bare = command.replace(/\b(?:uv|poetry|pipenv) run (?!-)/g, '');
+  if (build) return bare;
+  // The programs of an environment that was created elsewhere name an interpreter that is missing.
+  return bare
+    .replace(/(?<=^|[;&] *)python(?= )/g, 'python3')
+    .replace(/(?<=^|[;&] *)(?:gunicorn|uvicorn|flask)(?= )/g, 'python3 -m $&');
 }
 
 /** Warns of a server that the proxy and the health check could not reach. */

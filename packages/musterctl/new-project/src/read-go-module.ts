@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs';
 import { posix } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { execLine, otherCommands, readIfPresent, startNote } from './application-files.ts';
@@ -31,21 +32,20 @@ export function readGoModule(choices: Choices): Application {
     throw new CommandFailedError('this Go module has no package main, so there is nothing to run');
 
   const start = chooseStartCommand(choices, undefined) ?? defaultCommand(programs);
-  const called = [start.command, ...otherCommands(choices)].flatMap((command) =>
+  const known = [...programs, ...otherNames(start.command, programs)];
+  const calledBy = (command: string): Program[] =>
     [...command.matchAll(programWord)].flatMap(
-      ([, run, word = '']) => programCalled(programs, word, run !== undefined) ?? [],
-    ),
-  );
+      ([, run, word = '']) => programCalled(known, word, run !== undefined) ?? [],
+    );
   const withBuiltPrograms = (command: string): string =>
     command.replace(programWord, (all, run: string | undefined, word: string) => {
-      const program = programCalled(programs, word, run !== undefined);
+      const program = programCalled(known, word, run !== undefined);
       return program ? `bin/${program.name}` : all;
     });
   const toExecLine = (command: string): string => execLine(withBuiltPrograms(command));
+  const called = [start.command, ...otherCommands(choices)].flatMap(calledBy);
   // A script can call any of the programs.
-  const built = withBuiltPrograms(start.command).includes('bin/')
-    ? called
-    : [...called, ...programs];
+  const built = calledBy(start.command).length > 0 ? called : programs;
   const targets = built.map(({ name, folder }) => `${name}=${folder === '.' ? '' : './'}${folder}`);
   const data = planLocalData(choices, sources, { toExecLine });
   const needsC =
@@ -110,13 +110,16 @@ function programCalled(
     const folder = posix.join(word.endsWith('.go') ? posix.dirname(word) : word, '.');
     return programs.find((each) => each.folder === folder);
   }
-  const name = /^(?:\.\/)?(?:bin\/|dist\/)?([\w.-]+)$/.exec(word)?.[1];
-  const named = programs.find((each) => each.name === name);
-  if (named !== undefined || name === undefined || name === word) return named;
+  return programs.find(({ name }) => name === word.replace(/^(?:\.\/)?(?:bin\/|dist\/)?/, ''));
+}
 
-  // Other builds give the only program a name such as ./main or bin/app. A script is left alone.
-  const isScript = readIfPresent(word)?.startsWith('#!');
-  return programs.length === 1 && !isScript ? programs[0] : undefined;
+/** Other builds give the only program a name such as ./main or bin/app. A script is left alone. */
+function otherNames(start: string, [only, ...others]: readonly Program[]): Program[] {
+  const [path, name] = /^(?:\.\/)?(?:bin|dist|\.)\/([\w-]+)(?= |$)/.exec(start) ?? [];
+  if (path === undefined || name === undefined || only === undefined || others.length > 0)
+    return [];
+  const isFile = statSync(path, { throwIfNoEntry: false })?.isFile();
+  return isFile && readIfPresent(path)?.startsWith('#!') ? [] : [{ ...only, name }];
 }
 
 function versionWarnings(goMod: string, { project }: Choices): string[] {

@@ -9,6 +9,7 @@ import { Lab, longLease, testLabName } from '@muster/lab/lab';
 import { repository } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 import { mirrorDebian } from '../packaging/debian-mirror.ts';
+import { makeWheels } from './python-wheels.ts';
 
 jest.setTimeout(900_000);
 
@@ -18,25 +19,6 @@ const test = sequenceIn(lab);
 const mirror = mkdtempSync('/var/tmp/muster-django-');
 const modules = ['django', 'asgiref', 'sqlparse', 'gunicorn', 'packaging', 'whitenoise', 'psycopg'];
 const debs = `libjs-jquery ${modules.map((name) => `python3-${name}`).join(' ')}`;
-
-/** The lab cannot reach PyPI, so this packs the installed modules of Debian as wheels. */
-const makeWheels = `import importlib.metadata, pathlib, sys, zipfile
-top = pathlib.Path('/usr/lib/python3/dist-packages')
-needs = {'django': ['asgiref', 'sqlparse'], 'gunicorn': ['packaging']}
-for name in sys.argv[1:]:
-    found = importlib.metadata.distribution(name)
-    stem = f'{name}-{found.version}'
-    metadata = f'Metadata-Version: 2.1\\nName: {name}\\nVersion: {found.version}\\n'
-    metadata += ''.join(f'Requires-Dist: {each}\\n' for each in needs.get(name, []))
-    with zipfile.ZipFile(f'/opt/wheels/{stem}-py3-none-any.whl', 'w', strict_timestamps=False) as wheel:
-        for file in (top / name).rglob('*'):
-            if file.is_file() and file.suffix != '.pyc':
-                wheel.write(file, file.relative_to(top))
-        wheel.writestr(f'{stem}.dist-info/METADATA', metadata)
-        wheel.writestr(f'{stem}.dist-info/WHEEL', 'Wheel-Version: 1.0\\nRoot-Is-Purelib: true\\nTag: py3-none-any\\n')
-        wheel.writestr(f'{stem}.dist-info/entry_points.txt', found.read_text('entry_points.txt') or '')
-        wheel.writestr(f'{stem}.dist-info/RECORD', '')
-`;
 
 const view = `import django
 from django.contrib.auth.models import User
