@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import {
   cpSync,
   existsSync,
@@ -10,9 +11,12 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import fc from 'fast-check';
 import { writeFiles } from '@muster/project-files/testing';
 import type { Files } from '@muster/project-files/testing';
 
@@ -28,24 +32,25 @@ let root: string;
 const at = (name: string): string => path.join(root, name);
 const read = (name: string): string => readFileSync(at(name), 'utf8');
 
-async function sh(command: string, folder: string): Promise<string> {
+async function sh(command: string, folder: string, variables = {}): Promise<string> {
   const inherited = Object.entries(process.env).filter(([name]) => !/^npm_|^NODE_ENV$/.test(name));
   const env = {
     ...Object.fromEntries(inherited),
     BUILD_CACHE: at('cache'),
     CI: 'true',
     NODE_EXTRA_CA_CERTS: process.env['TEST_CA_CERTS'],
+    ...variables,
   };
   const options = { cwd: at(folder), env };
   return (await promisify(execFile)('bash', ['-ec', command], options)).stdout.trim();
 }
 
 /** Changes the sources, and builds in a fresh copy of them, as a machine does. */
-function build(changes: Files = {}, command = 'build-node.sh'): Promise<string> {
+function build(changes: Files = {}, command = 'build-node.sh', variables = {}): Promise<string> {
   writeFiles(at('sources'), changes);
   rmSync(at('work'), { recursive: true, force: true });
   cpSync(at('sources'), at('work'), { recursive: true });
-  return sh(`bash ${at('srv')}/${command}`, 'work');
+  return sh(`bash ${at('srv')}/${command}`, 'work', variables);
 }
 
 /** Writes the sources, and lets a package manager add its lock file. */
@@ -72,8 +77,8 @@ afterEach(() => rmSync(root, { recursive: true }));
 
 test('only a change of the dependencies installs them, and no build changes the kept ones', async () => {
   const scripts = {
-    postinstall: 'cp schema generated',
-    build: 'node -e "require(\'isarray\')" && echo built >>node_modules/ms/log',
+    build:
+      'cp schema generated && node -e "require(\'isarray\')" && echo built >>node_modules/ms/log',
   };
   const withMs = (ms: string) => ({
     'package.json': manifest({ scripts, dependencies: { ms }, devDependencies: { isarray: '2' } }),
@@ -105,6 +110,81 @@ test('workspaces without a lock file keep their own packages', async () => {
   expect(await sh(`node -p 'require("api")'`, 'work')).toBe('2');
 });
 
+test('a build with a cache has the same files as a fresh one', async () => {
+  const scripts = [
+    'mkdir -p $INIT_CWD/.cache && cp $INIT_CWD/input $INIT_CWD/.cache/browser',
+    'echo changed >>$INIT_CWD/input',
+    'rm $INIT_CWD/other',
+    'cp $INIT_CWD/input generated',
+    'cp $INIT_CWD/input $HOME/downloaded',
+    'if grep -q b $INIT_CWD/input; then touch $INIT_CWD/late; fi',
+  ];
+  // Unlike a file: dependency, a URL lets the key of the cache ignore the other sources.
+  const server = createServer((_, response) => response.end(readFileSync(at('tool.tgz'))));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const { port } = server.address() as AddressInfo;
+  const script = 'build-node.sh --omit-dev';
+  const run = async (changes: Files) => {
+    await build(changes, script, { HOME: at('cache/home') });
+    return sh('find . -type f -exec sha256sum {} + | sort; cat ../cache/home/d* || true', 'work');
+  };
+
+  const property = fc.asyncProperty(fc.shuffledSubarray(scripts), async (chosen) => {
+    const fields = chosen.length > 0 ? { scripts: { postinstall: chosen.join('; ') } } : {};
+    writeFiles(root, {
+      'package/package.json': manifest({ name: 'tool', version: '1.0.0', ...fields }),
+    });
+    await sh('tar czf tool.tgz package; rm -rf cache/*', '.');
+    const dependencies = { tool: `http://127.0.0.1:${port}/tool.tgz` };
+    await run({ 'package.json': manifest({ dependencies }), input: 'a', other: '' });
+
+    const cached = await run({ input: 'b' });
+    await sh('rm -rf cache/*', '.');
+    expect(cached).toBe(await run({}));
+  });
+  const options = {
+    seed: 123,
+    numRuns: 4,
+    examples: [[[]], [scripts]] as [string[]][],
+    endOnFailure: true,
+  };
+  await fc.assert(property, options).finally(() => server.close());
+});
+
+const workspace = (range: string, fields: object = {}): Files => ({
+  'package.json': manifest({ workspaces: ['apps/*', 'shared'], ...fields }),
+  'shared/package.json': manifest({
+    name: '@team/shared',
+    version: '1.0.0',
+    scripts: { build: 'echo "module.exports = 7" >index.js' },
+  }),
+  'apps/web/package.json': manifest({ name: 'web', version: '1.0.0', scripts: { build: 'false' } }),
+  'apps/api/package.json': manifest({
+    name: 'api',
+    version: '1.0.0',
+    scripts: { build: 'node -p "require(\'@team/shared\')" >built', start: 'node server.js' },
+    dependencies: { '@team/shared': range, debug: '4.3.4' },
+    devDependencies: { isarray: '2.0.5' },
+  }),
+  'apps/api/server.js': `require('debug'); console.log('serves', require('@team/shared'));`,
+});
+
+test('a member is built after its sibling, which never comes from the registry', async () => {
+  await build(workspace('*'), 'build-node.sh --member apps/api');
+  expect(read('work/apps/api/built')).toBe('7\n');
+
+  await expect(build(workspace('^2.0.0'))).rejects.toThrow('the workspace has 1.0.0');
+});
+
+test.each([
+  [{ 'deno.lock': '{}' }, 'cannot read deno.lock'],
+  [{ 'package-lock.json': '{\n  "lockfileVersion": 9\n}' }, 'does not know the lockfileVersion'],
+  [{ 'pnpm-lock.yaml': "lockfileVersion: '20.0'" }, 'does not know the lockfileVersion'],
+  [{ 'package.json': manifest({ packageManager: 'other@1.0.0' }) }, 'asks for other'],
+])('%j is refused', async (files, message) => {
+  await expect(build({ 'package.json': '{}', ...files })).rejects.toThrow(message);
+});
+
 test('a build of Next.js without a standalone server names the remedies', async () => {
   const files = { 'package.json': manifest({ scripts: { build: 'mkdir out' } }) };
   await expect(build(files, 'build-nextjs.sh')).rejects.toThrow('musterctl new static');
@@ -122,24 +202,32 @@ describe('[nightly] with other tools', () => {
     );
   });
 
-  test.each([
-    ['pnpm@8', 'npx --yes pnpm@8 install', {}],
-    ['pnpm@9', 'npx --yes pnpm@10 install', {}],
-    [
-      'pnpm@11.29.2',
-      'npx --yes pnpm@10 install --config.manage-package-manager-versions=false --config.package-manager-strict=false',
-      { packageManager: 'pnpm@11.29.2' },
-    ],
-    ['yarn@1', 'npx --yes yarn@1 install --registry "$(npm config get registry)"', {}],
-    ['yarn@4', `${berry} install --no-immutable; rm -r .yarn`, {}],
-  ])('%s installs once, and runs the scripts each time', async (manager, install, fields) => {
-    const scripts = { postinstall: 'cp schema generated', build: 'cp generated built' };
-    const text = manifest({ ...fields, scripts, dependencies: { ms: '2.1.2' } });
-    await lock({ 'package.json': text, schema: '1' }, install);
-    expect(await build()).toContain(`${installed} with ${manager} `);
+  const yarn1 = 'npx --yes yarn@1 install --registry "$(npm config get registry)"';
+  const pnpm11 = { devEngines: { packageManager: { name: 'pnpm', version: '^11.0.0' } } };
 
-    expect(await build({ schema: '2' })).toContain(reused);
-    expect([await versionOfMs(), read('work/built')]).toEqual(['2.1.2', '2']);
+  test.each([
+    ['pnpm 8', 'npx --yes pnpm@8 install', {}],
+    ['pnpm 10', 'npx --yes pnpm@10 install', { engines: { pnpm: '>=10' } }],
+    ['pnpm 11', 'cd ..; npx --yes pnpm@11 --dir sources install; cd sources', pnpm11],
+    ['pnpm 12', 'npx --yes pnpm@12 install', { engines: { pnpm: '>=12.1' } }],
+    ['yarn 1', yarn1, { volta: { yarn: '1.22.22' } }],
+    ['yarn 4', `${berry} install --no-immutable; rm -r .yarn`, {}],
+    ['bun 1', 'npx --yes bun@1 install', {}],
+  ])('%s builds a member, and runs in the moved output', async (manager, install, fields) => {
+    const [name = ''] = manager.split(' ');
+    const files = workspace(manager === 'yarn 1' ? '*' : 'workspace:*', fields);
+    const ofPnpm = { 'pnpm-workspace.yaml': "packages:\n  - 'apps/*' # all\n  - shared\n" };
+    await lock({ ...files, ...(name === 'pnpm' && ofPnpm) }, install);
+    const script = `build-node.sh --member apps/api --ship ${name} --omit-dev`;
+    expect(await build({}, script)).toContain(`${installed} with ${manager}.`);
+    expect(await build({}, script)).toContain(reused);
+
+    await sh('mv work unit; rm -r cache; mkdir home; touch before', '.');
+    const folders = `${at('unit/node_modules/.bin')}:${at('srv/my-app-node/bin')}:/usr/bin:/bin`;
+    const start = `env -i PATH=${folders} HOME=${at('home')} ${name} run start`;
+    expect(await sh(start, 'unit/apps/api')).toContain('serves 7');
+    expect(await sh('find unit -newer before', '.')).toBe('');
+    expect((await sh('find . -name isarray', 'unit')) !== '').toBe(manager === 'yarn 4');
   });
 
   test('an addon compiles against the headers of the pinned Node.js', async () => {

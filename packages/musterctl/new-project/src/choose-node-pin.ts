@@ -1,8 +1,10 @@
 import { existsSync, readdirSync, writeFileSync } from 'node:fs';
+import { posix } from 'node:path';
 import { describeFsError } from '@muster/project-files';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { readIfPresent, readPackageJson } from './application-files.ts';
+import type { PackageJson } from './application-files.ts';
 import { downloadNodePin } from './download-node-pin.ts';
 import {
   findPinnedPackages,
@@ -15,6 +17,7 @@ import {
 } from './node-pin.ts';
 import type { NodePin } from './node-pin.ts';
 import { isInVersionRange } from './version-range.ts';
+import { findWorkspace } from './workspace.ts';
 
 interface WantedNode {
   readonly range: string;
@@ -22,17 +25,42 @@ interface WantedNode {
   readonly origin: string;
 }
 
-/** The names that nvm accepts in place of a version. */
-const nvmAliases = new Map([
+/** The names that nvm, asdf and mise accept in place of a version. */
+const aliases = new Map([
   ['lts/gallium', '16'],
   ['lts/hydrogen', '18'],
   ['lts/iron', '20'],
   ['lts/jod', '22'],
   ['lts/krypton', '24'],
-  ['lts/*', '*'],
-  ['node', '*'],
-  ['stable', '*'],
+  ['lts/lithium', '26'],
+  ['lts/*', '26'],
+  ['lts', '26'],
+  ['node', '26'],
+  ['stable', '26'],
+  ['latest', '26'],
+  ['system', '*'],
 ]);
+
+const readMise = (text: string) => /^node(?:js)? *=[^"'\n]*["']([^"']+)/m.exec(text)?.[1];
+
+/** The files of version managers, in the order of preference, each with a reader of its text. */
+const versionFiles: [file: string, read: (text: string) => string | undefined][] = [
+  ['.nvmrc', (text) => text],
+  ['.node-version', (text) => text],
+  ['.tool-versions', (text) => /^node(?:js)?[ \t]+(\S+)/m.exec(text)?.[1]],
+  ['mise.toml', readMise],
+  ['.mise.toml', readMise],
+];
+
+const manifestFields: ((manifest: PackageJson) => unknown)[] = [
+  ({ volta }) => fieldOf(volta, 'node'),
+  ({ devEngines }) => {
+    const runtimes = [fieldOf(devEngines, 'runtime')].flat();
+    const node = runtimes.find((each) => fieldOf(each, 'name') === 'node');
+    return fieldOf(node, 'version');
+  },
+  ({ engines }) => engines?.['node'],
+];
 
 /** Returns the version in a text such as `v22` or `22.11.0`, or null. */
 export function parseNodeVersion(text: string): string | null {
@@ -41,12 +69,25 @@ export function parseNodeVersion(text: string): string | null {
 
 /** Returns the Node.js that the application in the working directory asks for, if any. */
 export function readWantedNode(): WantedNode | null {
-  for (const origin of ['.nvmrc', '.node-version']) {
-    const text = readIfPresent(origin)?.replace(/#.*/g, '').trim().toLowerCase();
-    if (text) return { range: parseNodeVersion(text) ?? nvmAliases.get(text) ?? text, origin };
+  const folders = [...new Set(['.', findWorkspace()?.top ?? '.'])];
+  for (const [file, read] of versionFiles) {
+    for (const origin of folders.map((folder) => posix.join(folder, file))) {
+      const content = readIfPresent(origin)?.replace(/#.*/g, '') ?? '';
+      const text = read(content)?.trim().toLowerCase();
+      if (text) return { range: parseNodeVersion(text) ?? aliases.get(text) ?? text, origin };
+    }
   }
-  const range = readPackageJson().engines?.['node'];
-  return typeof range === 'string' ? { range, origin: 'package.json' } : null;
+  for (const read of manifestFields) {
+    for (const folder of folders) {
+      const range = read(readPackageJson(folder));
+      if (typeof range === 'string') return { range, origin: posix.join(folder, 'package.json') };
+    }
+  }
+  return null;
+}
+
+function fieldOf(value: unknown, name: string): unknown {
+  return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined;
 }
 
 /**
@@ -59,7 +100,8 @@ export async function chooseNodePin(
 ): Promise<{ pin: NodePin; notes: string[] }> {
   const wanted = option === undefined ? readWantedNode() : { range: option, origin: '--node' };
   const { range = '*', origin } = wanted ?? {};
-  if (origin?.startsWith('.') && range !== '*' && parseNodeVersion(range) === null) {
+  const isOfVersionFile = versionFiles.some(([file]) => origin?.endsWith(file));
+  if (isOfVersionFile && range !== '*' && parseNodeVersion(range) === null) {
     throw new CommandFailedError(
       `${origin} has ${JSON.stringify(range)}, which is no version of Node.js: give one with --node`,
     );

@@ -28,13 +28,17 @@ export async function downloadNodePin(
     releases.set(name, await readReleases(name, terminal));
 
   const newest = (names: readonly string[], wanted: string): string => {
-    const version = newestInAll(
-      names.map((name) => releases.get(name) ?? {}),
-      wanted,
-    );
+    const lists = names.map((name) => releases.get(name) ?? {});
+    const version = versionsInAll(lists, wanted).at(-1);
     if (version !== undefined) return version;
+
+    const [, major] = /^(\d+)\.[\d.]+$/.exec(wanted) ?? [];
+    const [next] = major === undefined ? [] : versionsInAll(lists, `>${wanted} ${major}`);
+    const remedy = next
+      ? `take the next release with --node ${next}`
+      : 'choose another with --node';
     throw new CommandFailedError(
-      `the registry has no version ${wanted} of ${names.join(' and ')}: choose another with --node`,
+      `the registry has no version ${wanted} of ${names.join(' and ')}: ${remedy}`,
     );
   };
   const node = newest([...nodePackages.keys()], range);
@@ -51,14 +55,13 @@ export async function downloadNodePin(
   return pin;
 }
 
-/** The package of one architecture may be published later than the other. */
-function newestInAll(lists: readonly Releases[], range: string): string | undefined {
+/** Returns the oldest first. The package of one architecture may be published later, or never. */
+function versionsInAll(lists: readonly Releases[], range: string): string[] {
   return Object.keys(lists[0] ?? {})
     .filter((version) => /^\d+\.\d+\.\d+$/.test(version))
     .filter((version) => lists.every((list) => version in list))
     .filter((version) => isInVersionRange(versionNumbers(version), range))
-    .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }))
-    .at(-1);
+    .toSorted((a, b) => a.localeCompare(b, 'en', { numeric: true }));
 }
 
 async function readReleases(name: string, terminal: Terminal): Promise<Releases> {

@@ -1,7 +1,12 @@
 import type { PackageJson } from './application-files.ts';
 
+/** With these, a package manager runs the script of another package.json. */
+const otherPackageOption =
+  / (?:-[wrFC]|-ws|--(?:workspaces?|filter|recursive|prefix|dir|cwd))(?:[ =]|$)/;
+
 /** Returns the script that a simple command such as `npm run NAME` or `yarn NAME` runs, if any. */
 export function scriptCalledBy(manifest: PackageJson, step: string): string | undefined {
+  if (otherPackageOption.test(step.split(' -- ')[0] ?? '')) return undefined;
   const name = /^(?:npm|pnpm|yarn|bun) (?:run(?:-script)? )?([^\s-]\S*)(?: -.*)?$/.exec(step)?.[1];
   return name !== undefined && typeof manifest.scripts?.[name] === 'string' ? name : undefined;
 }

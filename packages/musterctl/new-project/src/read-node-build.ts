@@ -1,4 +1,5 @@
 import { existsSync } from 'node:fs';
+import { posix } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { hasNpmToken } from '@muster/artifacts/files/content-checks';
@@ -7,35 +8,42 @@ import type { Application, Choices, PackageJson } from './application-files.ts';
 import { chooseNodePin } from './choose-node-pin.ts';
 import { findNodeFramework } from './find-framework.ts';
 import { needsLibatomic, nodeVersionOf, pinnedFileSources } from './node-pin.ts';
+import { assertKnownManager, managersCalledBy } from './package-managers.ts';
 import { expandScripts, scriptCalledBy } from './package-scripts.ts';
+import { findWorkspace } from './workspace.ts';
+import type { Workspace } from './workspace.ts';
 
 /**
  * Reads the values of the part `node-build`, which the stacks node, nextjs and static share.
  * @param commands - what the units run with the build's node_modules
  */
 export async function readNodeBuild(
-  { project, node }: Choices,
+  { project, node, force }: Choices,
   commands: readonly string[],
   terminal: Terminal,
 ): Promise<Omit<Application, 'toExecLine'>> {
   const manifest = readPackageJson();
-  assertIsNoWorkspaceMember(manifest);
+  const workspace = findWorkspace();
+  const top = workspace?.top ?? '.';
+  if (workspace === null) assertNeedsNothingOutside(manifest);
+  if (!force) assertKnownManager(top);
   const { pin, notes } = await chooseNodePin(node, terminal);
-  const steps = expandScripts(manifest, commands).filter(
-    (step) => !step.startsWith('npm ') || scriptCalledBy(manifest, step) === undefined,
-  );
+  const steps = expandScripts(manifest, commands);
+  const programs = steps.filter((step) => scriptCalledBy(manifest, step) === undefined);
 
-  const warnings = steps
-    .flatMap((step) => /^(?:pnpm|yarn|bun)\b/.exec(step) ?? [])
-    .map((name) => `The units have node, npm and npx, but no ${name}: use "npm run" or "npx".`);
-  // A committed .npmrc has settings that the installation needs, but a token must not be stored.
-  const npmrc = readIfPresent('.npmrc');
-  const hasToken = npmrc !== null && hasNpmToken('.npmrc', Buffer.from(npmrc));
-  if (hasToken)
-    warnings.push(
-      `.npmrc has a token, so it is not sent. Write \${NPM_TOKEN} in its place, remove .npmrc from .musterignore, and run: musterctl env set ${project} NPM_TOKEN`,
+  const member = workspace?.member ?? '';
+  if (member !== '')
+    notes.push(
+      `This is ${member} of a workspace, so a machine gets all of ${top}, and first builds the packages that this one needs.`,
     );
 
+  const warnings: string[] = [];
+  for (const path of new Set(['.npmrc', posix.join(top, '.npmrc')])) {
+    if (!hasNpmToken(path, Buffer.from(readIfPresent(path) ?? ''))) continue;
+    warnings.push(
+      `${path} has a token, so it is not sent. Write \${NPM_TOKEN} in its place, and run: musterctl env set ${project} NPM_TOKEN`,
+    );
+  }
   if (existsSync('.env.production'))
     warnings.push(
       `.env.production is not sent, so the build would lack its values. Run: musterctl env import ${project} .env.production`,
@@ -47,24 +55,28 @@ export async function readNodeBuild(
     runtime: sources.map((source) => `Files=${source}`).join('\n'),
     buildRuntime: sources.map((source) => `    - ${source}`).join('\n'),
     buildScript: 'build-node.sh',
-    buildVariables: [...new Set(prefixes)].map((prefix) => `${prefix}*`).join(', '),
-    omitDev: canOmitDevDependencies(manifest, steps),
-    sendsNpmrc: npmrc !== null && !hasToken,
+    buildOptions: [
+      member && ` --member ${member}`,
+      ...managersCalledBy(steps, top).map((name) => ` --ship ${name}`),
+    ].join(''),
+    buildVariables: [...new Set(prefixes.map((each) => `${each}*`)), 'NODE_OPTIONS'].join(', '),
+    omitDev: canOmitDevDependencies(manifest, workspace, programs),
+    root: posix.join('..', top),
+    member: member && `/${member}`,
   };
   const packages = needsLibatomic(nodeVersionOf(pin) ?? '') ? ['libatomic1'] : [];
   return { values, parts: ['node-build'], packages, notes, warnings };
 }
 
 /** Such a package needs the lock file and the other packages above it, which would not be sent. */
-function assertIsNoWorkspaceMember(manifest: PackageJson): void {
-  if (manifest.workspaces !== undefined || existsSync('pnpm-workspace.yaml')) return;
+function assertNeedsNothingOutside(manifest: PackageJson): void {
   const needed = Object.entries({ ...manifest.dependencies, ...manifest.devDependencies });
   const outside = needed.find(([, source]) =>
     /^(?:workspace:|catalog:|(?:file:|link:)?\.\.\/)/.test(String(source)),
   );
   if (outside === undefined) return;
   throw new CommandFailedError(
-    `package.json takes ${outside[0]} from outside of this folder: run "musterctl new node" at the top of the workspace, and set ExecStart= to start this package`,
+    `package.json takes ${outside[0]} from outside of this folder, but no workspace has this folder as a member: add it to "workspaces" of a package.json above, or to pnpm-workspace.yaml`,
   );
 }
 
@@ -72,16 +84,25 @@ function assertIsNoWorkspaceMember(manifest: PackageJson): void {
  * Migrations often run tools from devDependencies, whose programs have other names than their
  * packages. So these stay unless every program is known to be there without them.
  */
-function canOmitDevDependencies(manifest: PackageJson, steps: readonly string[]): boolean {
-  const dev = Object.keys(manifest.devDependencies ?? {});
-  const programs = ['node', ...Object.keys(manifest.dependencies ?? {})];
+function canOmitDevDependencies(
+  manifest: PackageJson,
+  workspace: Workspace | null,
+  steps: readonly string[],
+): boolean {
+  const ofRoot = readPackageJson(workspace?.top).devDependencies;
+  const dev = Object.keys({ ...ofRoot, ...manifest.devDependencies });
+  // The program of @react-router/serve is react-router-serve.
+  const programs = Object.keys(manifest.dependencies ?? {}).map((name) =>
+    name.replace(/^@(.*)\//, '$1-'),
+  );
   // Tools load TypeScript with these, without naming them in the command.
   const hasLoader = dev.some((name) => name === 'ts-node' || name === 'tsx');
 
   const needsNone = (step: string): boolean => {
     const [program = '', ...rest] = step.split(/[\s=]+/);
     const namesDev = rest.some((word) => dev.some((name) => `${word}/`.startsWith(`${name}/`)));
-    return programs.includes(program) && !namesDev && (program === 'node' || !hasLoader);
+    const isRuntime = program === 'node' || /^bun (?:run )?\S+\.[cm]?[jt]sx?(?: |$)/.test(step);
+    return !namesDev && (isRuntime || (programs.includes(program) && !hasLoader));
   };
-  return dev.length > 0 && steps.every(needsNone);
+  return (dev.length > 0 || workspace !== null) && steps.every(needsNone);
 }

@@ -3,9 +3,10 @@ import { join, posix, relative, resolve, sep } from 'node:path';
 import { tryOrNull } from '@muster/core';
 import { findRepositoryRoot, listIgnoredByGit, musterYamlFileName } from '@muster/project-files';
 import type { BuildSettings } from '@muster/project-files';
+import { hasNpmToken, maxSecretScanBytes } from '../files/content-checks.ts';
 import { parseIgnoreRules } from '../files/ignore-rules.ts';
 import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from '../files/listing.ts';
-import { FileSourceError } from '../files/local-bundle.ts';
+import { displayPath, FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { manifestOf, readBundle } from '../files/read-bundle.ts';
 
@@ -40,11 +41,24 @@ export async function readBuildSources(
     unitDirectories.some((each) => `${path}/`.startsWith(`${each}/`));
   const isIgnored = isOnDisk ? await gitIgnoreTest(top, listing) : () => false;
 
+  const withTokens = await findNpmTokens(
+    listing,
+    (path, isFolder) => isOfUnits(path) || isIgnored(path, isFolder),
+  );
+  for (const path of withTokens) {
+    options.warn(
+      `${displayPath(label, path)} has a token, so the build does not get this file: write \${NPM_TOKEN} in its place, and set that with "musterctl env set PROJECT NPM_TOKEN"`,
+    );
+  }
+
   const list: FileSourceListing['list'] = (isLeftOut) => {
     const entries = [
       ...listing.list(
         (path, isFolder) =>
-          isOfUnits(path) || isLeftOut(path, isFolder) || isIgnored(path, isFolder),
+          isOfUnits(path) ||
+          isLeftOut(path, isFolder) ||
+          isIgnored(path, isFolder) ||
+          withTokens.includes(path),
       ),
     ];
     unitDirectories.push(...findSiblingLayers(unitDirectories, entries));
@@ -59,6 +73,29 @@ export async function readBuildSources(
       return path === null || isOfUnits(path) ? null : path;
     },
   };
+}
+
+/** Returns each .npmrc with a literal token, unless .musterignore names it in either way. */
+async function findNpmTokens(listing: FileSourceListing, isSkipped: PathTest): Promise<string[]> {
+  // `readBundle` reports the files that cannot be read.
+  const rules = await parseIgnoreRules(tryOrNull(() => listing.rules())).catch(() => null);
+  if (rules === null) return [];
+  const entries = listing.list(
+    (path, isFolder) =>
+      (!isFolder && posix.basename(path) !== '.npmrc') ||
+      isSkipped(path, isFolder) ||
+      rules.isLeftOut(path, isFolder),
+  );
+  const files = [...entries].filter(
+    ({ type, path, size }) =>
+      type === 'file' && size <= maxSecretScanBytes && !rules.isAllowed(path),
+  );
+  if (files.length === 0) return [];
+
+  const read = await listing.open(files);
+  return files
+    .filter((file) => tryOrNull(() => hasNpmToken(file.path, Buffer.concat([...read(file)]))))
+    .map(({ path }) => path);
 }
 
 /** Finds layers that the command does not name, so that a change for staging leaves production alone. */

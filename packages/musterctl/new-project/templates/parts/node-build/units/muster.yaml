@@ -1,11 +1,15 @@
 # A machine runs this in a copy of the sources, and Files= in the units names the result.
 build:
+{{#member}}
+  # The root of the workspace has the lock file and the other packages.
+  source: {{root}}
+{{/member}}
 {{#omitDev}}
   # Remove --omit-dev if the units need the devDependencies.
-  command: bash /srv/{{buildScript}} --omit-dev
+  command: bash /srv/{{buildScript}}{{buildOptions}} --omit-dev
 {{/omitDev}}
 {{^omitDev}}
-  command: bash /srv/{{buildScript}}
+  command: bash /srv/{{buildScript}}{{buildOptions}}
 {{/omitDev}}
   # The build gets only these variables of "musterctl env".
   variables: [{{buildVariables}}]

@@ -1,13 +1,14 @@
 #!/bin/bash
-# Installs the dependencies, and runs the script "build" of package.json if there is one.
-# "musterctl apply" runs this on a machine, in a copy of the sources. $BUILD_CACHE survives between
-# builds, and keeps the installed packages until the files that describe them change.
-# With --omit-dev, npm removes the devDependencies afterwards.
+# Installs the dependencies with the project's package manager, and runs the script "build" of
+# package.json if there is one. "musterctl apply" runs this on a machine, in a copy of the sources.
+#   --member PATH  builds this package of a workspace, after the packages that it needs
+#   --ship NAME    lets the units call pnpm, yarn or bun
+#   --omit-dev     removes the devDependencies afterwards
 set -euo pipefail
 shopt -s inherit_errexit
 
-NODE_HOME=/srv/my-app-node
-NPM_HOME=/srv/my-app-npm
+export NODE_HOME=/srv/my-app-node
+export NPM_HOME=/srv/my-app-npm
 TOOLS=$BUILD_CACHE/tools
 INSTALLED=$BUILD_CACHE/installed
 
@@ -18,73 +19,339 @@ export npm_config_audit=false npm_config_fund=false npm_config_update_notifier=f
 # The sources have no .git for hooks, and with CI some tools fail for mere warnings.
 export HUSKY=0 LEFTHOOK=0
 unset CI
+# These options can load a package, so they have to wait until it is installed.
+BUILD_NODE_OPTIONS=${NODE_OPTIONS:-}
+unset NODE_OPTIONS
 
-# Prints the value of a JavaScript expression about package.json, which it knows as `manifest`.
-read_manifest() {
-  node -p "const manifest = require('./package.json'); $1 ?? ''"
+# project FUNCTION ARGUMENT...: prints the result of a function below, one line for each item.
+project() {
+  node - "$@" <<'JS'
+const fs = require('fs');
+const path = require('path');
+const semver = require(`${process.env.NPM_HOME}/node_modules/semver`);
+
+const lockFiles = {
+  npm: ['npm-shrinkwrap.json', 'package-lock.json'],
+  pnpm: ['pnpm-lock.yaml'],
+  yarn: ['yarn.lock'],
+  bun: ['bun.lock', 'bun.lockb'],
+};
+const managers = Object.keys(lockFiles);
+const otherLockFiles = ['deno.lock', 'vlt-lock.json', 'aube-lock.yaml', 'shrinkwrap.yaml'];
+
+// These installation scripts neither read the sources nor write outside of their own package.
+const selfContainedPackages = [
+  '@nestjs/core', '@parcel/watcher', '@swc/core', '@tailwindcss/oxide', 'argon2', 'core-js',
+  'core-js-pure', 'es5-ext', 'esbuild', 'protobufjs', 'sharp', 'unrs-resolver',
+];
+const selfContainedCommand = /^(?:husky|node-gyp|node-gyp-build|node-pre-gyp|prebuild-install)(?: [\w =-]*)?$/;
+
+function fail(message) {
+  console.error(message);
+  process.exit(1);
 }
 
-# find_sources TEST...: prints the matching paths outside of node_modules, each ended by NUL.
-find_sources() {
-  find . -name node_modules -prune -o \( "$@" \) -print0 | LC_ALL=C sort -z
+function read(file) {
+  return file && fs.existsSync(file) ? fs.readFileSync(file, 'utf8').replace(/^\uFEFF/, '') : '';
+}
+
+function manifestOf(folder) {
+  try {
+    return JSON.parse(read(`${folder}/package.json`) || '{}');
+  } catch (error) {
+    // A subfolder may have a template or a test's input of that name.
+    return folder === '.' ? fail(`package.json is not valid JSON: ${error.message}`) : {};
+  }
+}
+
+function dependenciesOf(folder, withDev) {
+  const own = manifestOf(folder);
+  const dev = withDev ? own.devDependencies : {};
+  return { ...own.peerDependencies, ...dev, ...own.optionalDependencies, ...own.dependencies };
+}
+
+// Returns the folders of the sources that have a package.json.
+function ownPackages(folder = '.') {
+  const below = fs
+    .readdirSync(folder, { withFileTypes: true })
+    .filter((entry) => entry.isDirectory() && entry.name !== 'node_modules')
+    .flatMap((entry) => ownPackages(path.join(folder, entry.name)));
+  return fs.existsSync(`${folder}/package.json`) ? [folder, ...below] : below;
+}
+
+function matches(folder, pattern) {
+  const parts = { '**/': '(?:.*/)?', '**': '.*', '*': '[^/]*', '{': '(?:', ',': '|', '}': ')' };
+  const source = path
+    .join(pattern.replace(/^!/, ''), '/')
+    .replace(/\*\*\/?|[^\w/]/g, (part) => parts[part] ?? `\\${part}`);
+  return new RegExp(`^${source}$`).test(`${folder}/`);
+}
+
+function members() {
+  const { workspaces = [] } = manifestOf('.');
+  const yaml = read('pnpm-workspace.yaml').replace(/(?:^|\s)#.*/gm, '');
+  const list = /^packages:(.*(?:\r?\n(?:[ -].*)?)*)/m.exec(yaml)?.[1] ?? '';
+  const patterns = [
+    ...(Array.isArray(workspaces) ? workspaces : (workspaces.packages ?? [])),
+    ...(list.match(/(?:\{.*?\}|[^\s'",[\]])+/g) ?? []).filter((word) => word !== '-'),
+  ];
+  return ownPackages().filter((folder) => {
+    const matching = patterns.filter((pattern) => matches(folder, pattern));
+    return folder !== '.' && matching.length > 0 && !matching.some((each) => each.startsWith('!'));
+  });
+}
+
+function lockFileOf(name) {
+  return lockFiles[name].find((file) => fs.existsSync(file));
+}
+
+// Returns the package managers that a package.json declares, each as [name, range].
+function declaredManagers(folder) {
+  const { packageManager, devEngines } = manifestOf(folder);
+  const [name, version] = String(packageManager ?? '').split('+')[0].split('@');
+  const all = [{ name, version }, devEngines?.packageManager ?? []].flat();
+  return all.filter((each) => each.name).map((each) => [each.name, each.version?.split('+')[0]]);
+}
+
+// Returns the versions that the project names for a package manager, the most binding one first.
+function namedRanges(name, member) {
+  const ranges = ['.', member].flatMap((folder) => {
+    const { volta, engines } = manifestOf(folder);
+    const mise = ['mise.toml', '.mise.toml'].map((file) => read(`${folder}/${file}`)).join('\n');
+    return [
+      declaredManagers(folder).find((each) => each[0] === name)?.[1],
+      volta?.[name],
+      new RegExp(`^${name}[ \\t]+(\\S+)`, 'm').exec(read(`${folder}/.tool-versions`))?.[1],
+      new RegExp(`^["']?(?:npm:)?${name}["']? *=[^"'\\n]*["']([^"']+)`, 'm').exec(mise)?.[1],
+      engines?.[name],
+    ];
+  });
+  return ranges.filter((range) => range && semver.validRange(range));
+}
+
+function chooseManager(member) {
+  const declared = ['.', member].flatMap(declaredManagers).map(([name]) => name);
+  const known = declared.filter((name) => managers.includes(name));
+  const named = managers.filter((name) => namedRanges(name, member).length > 0);
+  const hinted = fs.existsSync('pnpm-workspace.yaml') ? ['pnpm'] : [];
+  const preferred = [...known, ...hinted, ...named, ...managers];
+  const locked = preferred.find(lockFileOf);
+  const other = otherLockFiles.find((file) => fs.existsSync(file));
+
+  if (locked === undefined && other !== undefined)
+    fail(`The build cannot read ${other}. Commit a lock file of npm, pnpm, Yarn or Bun.`);
+  if (declared.length > 0 && known.length === 0)
+    fail(`package.json asks for ${declared[0]}, but the build knows only npm, pnpm, Yarn and Bun.`);
+  if (locked !== undefined && known.length > 0 && !known.includes(locked))
+    console.error(`package.json asks for ${known[0]}, but the lock file is that of ${locked}.`);
+  return locked ?? preferred[0];
+}
+
+// Returns the major versions that read the lock file, the preferred one first.
+function majorsForLockFile(name) {
+  const lock = read(lockFileOf(name));
+  const format = /^(?:\s*"?lockfileVersion"?|__metadata:\s+version): *['"]?(\d+)/m.exec(lock)?.[1];
+  if (name === 'bun') return [1];
+  if (name === 'npm') return Number(format ?? 1) <= 3 ? ['pinned'] : { 4: [12] }[format];
+  if (name === 'yarn' && format === undefined) return lock || !read('.yarnrc.yml') ? [1] : [4];
+  if (name === 'yarn') return { 4: [2], 5: [3], 6: [3] }[format] ?? [4];
+  if (format !== undefined && format !== '9') return { 5: [7], 6: [8] }[format];
+
+  // Versions 9 to 12 give their lock files one number. From 10 on, an addon needs an approval.
+  if (/^---|^patchedDependencies:\s+\S+: \w+\s*$/m.test(lock)) return [11, 12];
+  const isOf10 = /^(?:pnpmfile|packageExtensions)Checksum: sha256-|^ +hash: \w{64}/m.test(lock);
+  return isOf10 || fs.existsSync('pnpm-workspace.yaml') ? [10, 11, 12, 9] : [9, 10, 11, 12];
+}
+
+// Returns a version or a range, or "pinned" for the npm of muster.yaml.
+function chooseVersion(name, member) {
+  const [range] = namedRanges(name, member);
+  const majors = majorsForLockFile(name);
+  if (semver.valid(range) && name !== 'npm') return semver.valid(range);
+  if (majors === undefined && range === undefined)
+    fail(`The build does not know the lockfileVersion of ${lockFileOf(name)}. Name the version of ${name} that wrote it in "packageManager" of package.json.`);
+  if (majors === undefined) return range;
+
+  if (majors[0] === 'pinned')
+    return semver.satisfies(manifestOf(process.env.NPM_HOME).version, range ?? '*') ? 'pinned' : range;
+  const recorded = /packageManagerDependencies:[^]*?\n +pnpm:\s+specifier:.*\s+version: (\S+)/;
+  const version = recorded.exec(read(lockFileOf(name)))?.[1];
+  if (semver.satisfies(version, range ?? '*')) return version;
+
+  const major = majors.find((each) => semver.intersects(`${each}`, range ?? '*'));
+  if (major === undefined || semver.subset(range ?? '*', `${major}`)) return range;
+  if (semver.subset(`${major}`, range ?? '*')) return major;
+  return semver.validRange(range).split('||').map((each) => `${each} ${major}`).join(' || ');
+}
+
+// A package manager looks in the registry for a member that is missing or has another version.
+// A stranger may own the name there.
+function checkSiblings(manager) {
+  const lock = read(lockFileOf(manager));
+  const folders = members();
+  const siblings = new Map(folders.map(manifestOf).map((each) => [each.name, each.version]));
+  // A lock file may say that the published package is meant.
+  const isPublished = (name) => new RegExp(`[/"' ]${name}(?:/-/|@(?:npm:)?\\d)`).test(lock);
+
+  for (const folder of ['.', ...folders]) {
+    for (const [name, range] of Object.entries(dependenciesOf(folder, true))) {
+      if (!siblings.has(name) || /[:/]/.test(range) || isPublished(name)) continue;
+      const version = siblings.get(name);
+      if (semver.satisfies(version, range) || (range === '*' && manager === 'npm')) continue;
+      fail(`${folder}/package.json asks for ${name}@${range}, but the workspace has ${version ?? 'no version of it'}, so it would come from the registry. Make the two agree.`);
+    }
+  }
+  for (const [, folder] of lock.matchAll(/"resolved": "([^"]+)",\s+"link": true/g)) {
+    const isMissing = !fs.existsSync(`${folder}/package.json`);
+    const name = JSON.parse(lock).packages[folder]?.name ?? path.basename(folder);
+    if (isMissing && ['.', ...folders].some((each) => name in dependenciesOf(each, true)))
+      fail(`The sources lack ${folder}, which the lock file names. See that neither git nor .musterignore ignores it.`);
+  }
+}
+
+// Returns the folders in which to run the script "build", each after those that it needs.
+function buildOrder(member) {
+  const hasBuild = (folder) => Boolean(manifestOf(folder).scripts?.build);
+  if (member === '.' && hasBuild('.')) return ['.'];
+
+  const folders = new Map(members().map((folder) => [manifestOf(folder).name ?? folder, folder]));
+  const seen = new Set();
+  const visit = (folder) => {
+    if (folder === undefined || seen.has(folder)) return [];
+    seen.add(folder);
+    const needed = Object.keys(dependenciesOf(folder, true));
+    return [...needed.flatMap((name) => visit(folders.get(name))), folder];
+  };
+  return (member === '.' ? [...folders.values()] : [member]).flatMap(visit).filter(hasBuild);
+}
+
+// Returns the installed packages that the sources need, found as Node.js finds them.
+function installedPackages(withDev) {
+  const top = process.cwd();
+  const own = ownPackages().map((folder) => path.resolve(folder));
+  const found = new Set(own);
+  for (const folder of found) {
+    for (const name of Object.keys(dependenciesOf(folder, withDev && own.includes(folder)))) {
+      for (let above = folder; above.startsWith(top); above = path.dirname(above)) {
+        const candidate = path.join(above, 'node_modules', name);
+        if (!fs.existsSync(candidate)) continue;
+        found.add(fs.realpathSync(candidate));
+        break;
+      }
+    }
+  }
+  return [...found].filter((folder) => folder.startsWith(`${top}/`) && /\/node_modules\//.test(folder.slice(top.length)));
+}
+
+// Unlike the package managers, this needs no network, and keeps what scripts have generated.
+function removeDevDependencies() {
+  const needed = new Set(installedPackages(false));
+  for (const folder of installedPackages(true))
+    if (!needed.has(folder)) fs.rmSync(folder, { recursive: true, force: true });
+}
+
+// Returns a package whose installation may read the sources, or write outside of node_modules.
+function findInstallScript() {
+  const hasScript = (folder, events) =>
+    events
+      .flatMap((event) => manifestOf(folder).scripts?.[event]?.split('||') ?? [])
+      .some((command) => !selfContainedCommand.test(command.trim()));
+  const events = ['preinstall', 'install', 'postinstall'];
+  const ownEvents = [...events, 'prepublish', 'preprepare', 'prepare', 'postprepare', 'dependencies'];
+
+  const own = ownPackages().find(
+    (folder) => hasScript(folder, ownEvents) || fs.existsSync(`${folder}/binding.gyp`),
+  );
+  if (own !== undefined) return path.join(own, 'package.json');
+  return installedPackages(true)
+    .filter((folder) => hasScript(folder, events))
+    .map((folder) => manifestOf(folder).name ?? folder)
+    .find((name) => !selfContainedPackages.includes(name));
+}
+
+const functions = {
+  buildOrder, checkSiblings, chooseManager, chooseVersion, findInstallScript, lockFileOf,
+  removeDevDependencies,
+};
+const [name, ...values] = process.argv.slice(2);
+for (const line of [functions[name](...values) ?? []].flat()) console.log(String(line));
+JS
 }
 
 any_manifest_has() {
   grep -rqE --include=package.json --exclude-dir=node_modules "$1" .
 }
 
-# Prints the project's package manager as NAME or NAME@VERSION. npm is always the pinned one.
-choose_manager() {
-  local declared
-  declared=$(read_manifest 'manifest.packageManager?.split("+")[0]')
-
-  if [[ $declared == pnpm@* || $declared == yarn@* ]]; then
-    echo "$declared"
-  elif [[ -f package-lock.json || -f npm-shrinkwrap.json ]]; then
-    echo npm
-  elif grep -qsE "^lockfileVersion: '?5" pnpm-lock.yaml; then
-    echo pnpm@7
-  elif grep -qsE "^lockfileVersion: '?6" pnpm-lock.yaml; then
-    echo pnpm@8
-  elif [[ -f pnpm-workspace.yaml ]]; then
-    echo pnpm@10
-  elif [[ -f pnpm-lock.yaml ]]; then
-    # Version 10 has the same lock file, but compiles no addon that has not been approved.
-    echo pnpm@9
-  elif grep -qs '^__metadata:' yarn.lock; then
-    echo yarn@4
-  elif [[ -f yarn.lock ]]; then
-    echo yarn@1
-  else
-    echo npm
-  fi
-}
-
-# Puts npm, node-gyp and the package manager $1 into PATH.
-provide_tools() {
-  local package=$1
+provide_pinned_npm() {
   mkdir -p "$TOOLS/bin"
   ln -sf "$NPM_HOME/bin/npm-cli.js" "$TOOLS/bin/npm"
   ln -sf "$NPM_HOME/bin/npx-cli.js" "$TOOLS/bin/npx"
   ln -sf "$NPM_HOME/node_modules/node-gyp/bin/node-gyp.js" "$TOOLS/bin/node-gyp"
-  # The node-gyp of older package managers knows only this name, of which npm 11 warns.
-  if [[ $package != npm ]] || ! grep -qs npm_package_config_node_gyp "$NPM_HOME/node_modules/node-gyp/lib/node-gyp.js"; then
-    export npm_config_nodedir=$NODE_HOME
-  fi
-  if [[ $package == npm ]]; then return; fi
+}
 
-  local prefix=$TOOLS/$package
-  if [[ $package == yarn@[2-9]* ]]; then package=@yarnpkg/cli-dist@${package#yarn@}; fi
+# Installs the package manager $1 unless it is cached, and puts it into PATH, `prefixes` and `versions`.
+provide_manager() {
+  local name=$1 range package prefix
+  range=$(project chooseVersion "$name" "$member")
+  if [[ $range == pinned ]]; then
+    versions[npm]=$(npm --version)
+    return
+  fi
+
+  package=$name@$range
+  if [[ $name == yarn && ! $range =~ ^[^0-9]*[01]([^0-9]|$) ]]; then package=@yarnpkg/cli-dist@$range; fi
+  prefix=$TOOLS/$name-$(sha256sum <<<"$range" | head -c 16)
   if [[ ! -e $prefix/complete ]]; then
-    npm install --global --loglevel=error --prefix "$prefix" "$package"
+    echo "Downloading $package"
+    rm -rf "${TOOLS:?}/$name"-*
+    (cd "$TOOLS" && bin/npm install --global --loglevel=error --ignore-scripts=false --prefix "$prefix" "$package")
+    if [[ $name == bun ]]; then keep_only_bun "$prefix"; fi
     touch "$prefix/complete"
   fi
   PATH=$prefix/bin:$PATH
+  prefixes[$name]=$prefix
+  versions[$name]=$(node -p 'require(process.argv[1]).version' "$prefix/lib/node_modules/${package%@*}/package.json")
+}
 
-  # "node" alone cannot load the packages of Yarn's Plug'n'Play.
-  if [[ $package == @yarnpkg/* ]]; then
-    export YARN_NODE_LINKER=node-modules YARN_INSTALL_STATE_PATH=$PWD/node_modules/.yarn-install-state.gz
-    export YARN_ENABLE_TELEMETRY=0
+# Bun's package has several copies of its large program.
+keep_only_bun() {
+  local program
+  program=$(realpath "$1/bin/bun")
+  mv "$program" "$1/bin/bun"
+  ln -sf bun "$1/bin/bunx"
+  rm -rf "$1"/lib/node_modules/bun/{bin,node_modules}
+}
+
+# Prints the variables that keep the package manager $1 from replacing itself, or installing before a script.
+settings_of() {
+  case $1@${versions[$1]} in
+    pnpm@[0-9].* | pnpm@10.*)
+      echo npm_config_{manage_package_manager_versions,package_manager_strict,verify_deps_before_run,update_notifier}=false
+      ;;
+    pnpm@*) echo pnpm_config_pm_on_fail=ignore pnpm_config_{verify_deps_before_run,update_notifier}=false ;;
+    yarn@[01].*) echo YARN_DISABLE_SELF_UPDATE_CHECK=true SKIP_YARN_COREPACK_CHECK=1 ;;
+    # "node" alone cannot load the packages of Plug'n'Play.
+    yarn@*) echo YARN_NODE_LINKER=node-modules YARN_INSTALL_STATE_PATH=node_modules/.yarn-install-state.gz YARN_ENABLE_TELEMETRY=0 ;;
+    bun@*) echo DO_NOT_TRACK=1 ;;
+    *) echo npm_config_update_notifier=false ;;
+  esac
+}
+
+is_modern_yarn() {
+  [[ $manager == yarn && ${versions[yarn]} != [01].* ]]
+}
+
+configure_manager() {
+  local settings
+  read -ra settings <<<"$(settings_of "$manager")"
+  export "${settings[@]}"
+  # The node-gyp of older package managers knows only this name, of which npm 11 warns.
+  if [[ ${#prefixes[@]} != 0 ]] || ! grep -qs npm_package_config_node_gyp "$NPM_HOME/node_modules/node-gyp/lib/node-gyp.js"; then
+    export npm_config_nodedir=$NODE_HOME
+  fi
+  if is_modern_yarn; then
+    export YARN_INSTALL_STATE_PATH=$PWD/$YARN_INSTALL_STATE_PATH
+    if [[ ! -d .yarn/cache ]]; then export YARN_ENABLE_GLOBAL_CACHE=true; fi
   fi
   if [[ -n ${NPM_CONFIG_REGISTRY:-} ]]; then
     export pnpm_config_registry=$NPM_CONFIG_REGISTRY YARN_NPM_REGISTRY_SERVER=$NPM_CONFIG_REGISTRY
@@ -95,84 +362,120 @@ provide_tools() {
 dependencies_key() {
   local inputs=(
     -name package.json -o -name package-lock.json -o -name npm-shrinkwrap.json -o -name 'pnpm-*.yaml'
-    -o -name yarn.lock -o -name .npmrc -o -name '.yarnrc*' -o -name '.pnpmfile.*' -o -name '*.patch'
-    # The installation of Prisma generates its client from the schema.
-    -o -name '*.prisma'
+    -o -name yarn.lock -o -name 'bun.lock*' -o -name bunfig.toml -o -name .npmrc -o -name '.yarnrc*'
+    -o -name '.pnpmfile.*' -o -name '*.patch' -o -name '*.tgz' -o -path './.yarn/*'
   )
   # Any file may belong to a local package, of which the installation can have a copy.
-  if any_manifest_has '": *"file:'; then inputs=(-true); fi
+  if any_manifest_has '": *"file:|"injected"' || grep -qsiE '[ @]file:|inject-?workspace' pnpm-*.yaml yarn.lock bun.lock .npmrc; then
+    inputs=(-true)
+  fi
 
   {
     node -p 'process.version + process.arch'
-    cat /etc/os-release "$NPM_HOME/package.json" "$0"
-    find_sources -type f \( "${inputs[@]}" \) | xargs -0 sha256sum
+    echo "$manager ${versions[$manager]}"
+    env | grep '^NPM_CONFIG_' | LC_ALL=C sort || true
+    cat /etc/os-release "$0"
+    find . -name node_modules -prune -o -type f \( "${inputs[@]}" \) -print0 | LC_ALL=C sort -z | xargs -0 sha256sum
   } | sha256sum
 }
 
-# Runs the package manager $1. If node_modules is complete, that only runs the project's own scripts.
+# run_install LOCK_FILE: each manager copies from its cache, so that no script can change that.
 run_install() {
-  case $1 in
-    pnpm@*) pnpm install --frozen-lockfile --prod=false --config.optimistic-repeat-install=false ;;
-    yarn@1*) yarn install --frozen-lockfile --non-interactive --production=false ;;
-    yarn@*) yarn install --immutable ;;
-    *)
-      if [[ ! -d node_modules && (-f package-lock.json || -f npm-shrinkwrap.json) ]]; then
-        npm ci --include=dev
+  local options
+  case $manager in
+    pnpm)
+      options=(--no-frozen-lockfile --config.link-workspace-packages=true)
+      if [[ -n $1 ]]; then options=(--frozen-lockfile); fi
+      # With its cache of side effects, pnpm would skip the scripts of dependencies.
+      NODE_ENV=development pnpm install "${options[@]}" --config.side-effects-cache=false --config.package-import-method=clone-or-copy
+      ;;
+    yarn)
+      if is_modern_yarn; then
+        yarn install ${1:+--immutable}
       else
-        npm install --include=dev --no-save --prefer-offline
+        yarn install --frozen-lockfile --non-interactive --production=false
       fi
+      ;;
+    bun) bun install ${1:+--frozen-lockfile} --backend=copyfile ;;
+    npm)
+      if [[ -n $1 ]]; then npm ci --include=dev --prefer-offline; else npm install --include=dev --no-save --prefer-offline; fi
       ;;
   esac
 }
 
-# Installs afresh with the package manager $1, and keeps the result under the key $2.
+# Installs afresh, and keeps the result under the key $1 if no script could make the next one differ.
 install_dependencies() {
-  if [[ $1 == npm && ! -f package-lock.json && ! -f npm-shrinkwrap.json ]]; then
-    echo 'There is no lock file of npm, pnpm or Yarn, so the newest versions are installed. Commit one to get those that you have tested.'
+  local lock_file script
+  project checkSiblings "$manager"
+  lock_file=$(project lockFileOf "$manager")
+  if [[ -z $lock_file ]]; then
+    echo 'There is no lock file, so the newest versions are installed. Commit one to get those that you have tested.'
   fi
-  echo "Installing the dependencies with $1 for Node.js $(node --version)"
+  echo "Installing the dependencies with $manager ${versions[$manager]} for Node.js $(node --version)"
   rm -rf "$INSTALLED"
-  run_install "$1"
+  run_install "$lock_file"
 
-  # Each workspace can have a node_modules of its own. The key comes last, and marks a complete copy.
+  script=$(project findInstallScript)
+  if [[ -n $script ]]; then
+    echo "The next build installs again, because $script has an installation script."
+    return
+  fi
+  # Each member can have a node_modules of its own. The key comes last, and marks a complete copy.
   mkdir -p "$INSTALLED/files"
   find . -name node_modules -prune -print0 | xargs -0 -r cp -a --parents -t "$INSTALLED/files"
-  echo "$2" >"$INSTALLED/key"
+  if [[ -z $lock_file ]]; then lock_file=$(project lockFileOf "$manager"); fi
+  if [[ -n $lock_file ]]; then cp "$lock_file" "$INSTALLED/files"; fi
+  echo "$1" >"$INSTALLED/key"
 }
 
 reuse_dependencies() {
   echo 'The dependencies are unchanged, so they are not installed again.'
-
   # Hard links are faster, but a script that changed a file would change the kept one too.
   local how=--link
-  if any_manifest_has '"(build|(pre|post)?install|prepare)" *:'; then how=--reflink=auto; fi
-  cp -a "$how" "$INSTALLED/files/." .
-
-  # These scripts can generate files from the sources, which have changed.
-  if ! any_manifest_has '"((pre|post)?install|prepare)" *:'; then return; fi
-  if [[ $1 == yarn@[2-9]* ]]; then run_postinstall_of_workspaces; else run_install "$1"; fi
+  if any_manifest_has '"build" *:'; then how=--reflink=auto; fi
+  cp -a --remove-destination "$how" "$INSTALLED/files/." .
 }
 
-# From version 2 on, Yarn remembers that it has run these scripts.
-run_postinstall_of_workspaces() {
-  local folders folder
-  folders=$(yarn workspaces list --json | sed -E 's/.*"location":"([^"]*)".*/\1/')
-  while read -r folder; do
-    if grep -q '"postinstall" *:' "$folder/package.json"; then (cd "$folder" && yarn run postinstall </dev/null); fi
-  done <<<"$folders"
+run_builds() {
+  local order folders folder
+  order=$(project buildOrder "$member")
+  mapfile -t folders < <(printf %s "$order")
+  for folder in "${folders[@]}"; do
+    if [[ $folder != . ]]; then echo "Building $folder"; fi
+    # The script may install the packages of a subfolder, and then needs their devDependencies too.
+    (cd "$folder" && NODE_ENV=production NODE_OPTIONS=$BUILD_NODE_OPTIONS npm_config_include=dev "$manager" run build)
+  done
 }
 
 remove_dev_dependencies() {
-  # npm would write into this file, which may be a hard link to the kept one.
-  if [[ -f node_modules/.package-lock.json ]]; then
-    cp node_modules/.package-lock.json node_modules/.package-lock.new
-    mv node_modules/.package-lock.new node_modules/.package-lock.json
+  if is_modern_yarn && [[ " ${shipped[*]} " == *' yarn '* ]]; then
+    echo 'The devDependencies stay, because Yarn runs no script without them.'
+    return
   fi
-  npm prune --omit=dev --no-save --ignore-scripts --prefer-offline
+  project removeDevDependencies
+  find . -path '*/node_modules/*' -xtype l -delete
 }
 
-# Lets the units call npm and npx through node_modules/.bin, which is in their PATH.
-link_npm() {
+# Lets the units call the package manager $1 through node_modules/.bin, which is in their PATH.
+ship_manager() {
+  local folder=node_modules/.package-managers/$1 settings program name
+  settings=$(settings_of "$1")
+  mkdir -p "$folder" node_modules/.bin
+  cp -a "${prefixes[$1]}/." "$folder"
+  for program in "$folder"/bin/*; do
+    name=${program##*/}
+    rm -f "node_modules/.bin/$name"
+    cat >"node_modules/.bin/$name" <<TEXT
+#!/bin/sh
+top=\$(cd "\$(dirname "\$0")/../.." && pwd)
+export ${settings//=node_modules/=\"\$top\"/node_modules}
+exec "\$top/$program" "\$@"
+TEXT
+    chmod +x "node_modules/.bin/$name"
+  done
+}
+
+link_pinned_npm() {
   local name
   mkdir -p node_modules/.bin
   for name in npm npx; do
@@ -180,29 +483,43 @@ link_npm() {
   done
 }
 
-if [[ ! -f package.json ]]; then
-  echo 'There is no package.json, so nothing is installed.'
-  link_npm
-  exit
+member=.
+shipped=()
+omit_dev=false
+declare -A prefixes=() versions=()
+while (($# > 0)); do
+  case $1:${2:-} in
+    --member:?*) member=$(realpath -ms --relative-to=. "./$2") && shift ;;
+    --ship:pnpm | --ship:yarn | --ship:bun) shipped+=("$2") && shift ;;
+    --omit-dev:*) omit_dev=true ;;
+    *)
+      echo "Cannot use \"$*\". The options in muster.yaml are --member PATH, --ship pnpm|yarn|bun and --omit-dev." >&2
+      exit 2
+      ;;
+  esac
+  shift
+done
+
+if [[ $member != . && ! -f $member/package.json ]]; then
+  echo "The sources have no $member/package.json. Correct --member or source: in muster.yaml." >&2
+  exit 1
 fi
 
-manager=$(choose_manager)
-provide_tools "$manager"
+provide_pinned_npm
+manager=$(project chooseManager "$member")
+for name in "$manager" "${shipped[@]}"; do provide_manager "$name"; done
+configure_manager
 
-key=$(dependencies_key)
-# An addon among the sources is compiled outside of node_modules, so the kept copy lacks it.
-own_addon=$(find . -name binding.gyp -print -quit)
-if [[ -z $own_addon && -f $INSTALLED/key && $(<"$INSTALLED/key") == "$key" ]]; then
-  reuse_dependencies "$manager"
+if [[ -f $member/package.json ]]; then
+  key=$(dependencies_key)
+  if [[ -f $INSTALLED/key && $(<"$INSTALLED/key") == "$key" ]]; then reuse_dependencies; else install_dependencies "$key"; fi
+  run_builds
+  if $omit_dev; then remove_dev_dependencies; fi
 else
-  install_dependencies "$manager" "$key"
+  echo 'There is no package.json, so nothing is installed.'
 fi
 
-build_script=$(read_manifest 'manifest.scripts?.build')
-if [[ -n $build_script ]]; then
-  # The script may install the packages of a subfolder, and then needs their devDependencies too.
-  NODE_ENV=production npm_config_include=dev "${manager%@*}" run build
-fi
-
-if [[ ${1:-} == --omit-dev && $manager == npm ]]; then remove_dev_dependencies; fi
-link_npm
+# The pinned npm would refuse to run scripts if "devEngines" asks for another.
+if [[ -v prefixes[npm] ]]; then shipped+=(npm); fi
+for name in "${shipped[@]}"; do ship_manager "$name"; done
+link_pinned_npm
