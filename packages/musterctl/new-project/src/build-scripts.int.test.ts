@@ -207,18 +207,25 @@ describe('[nightly] with other tools', () => {
 
   test.each([
     ['pnpm 8', 'npx --yes pnpm@8 install', {}],
+    ['pnpm 9', 'npx --yes pnpm@9.15.2 install', { packageManager: 'pnpm@9.15.2+sha512.0a' }],
+    ['npm 10', 'npx --yes npm@10 install', { engines: { npm: '10.x' } }],
+    ['yarn 3', `${berry.replace('@4', '@3')} install --no-immutable; rm -r .yarn`, {}],
     ['pnpm 10', 'npx --yes pnpm@10 install', { engines: { pnpm: '>=10' } }],
-    ['pnpm 11', 'cd ..; npx --yes pnpm@11 --dir sources install; cd sources', pnpm11],
+    [
+      'pnpm 11',
+      '(cd ..; PATH=$PWD/srv/my-app-node/bin:$PATH npx --yes pnpm@11 --dir sources install)',
+      pnpm11,
+    ],
     ['pnpm 12', 'npx --yes pnpm@12 install', { engines: { pnpm: '>=12.1' } }],
     ['yarn 1', yarn1, { volta: { yarn: '1.22.22' } }],
     ['yarn 4', `${berry} install --no-immutable; rm -r .yarn`, {}],
     ['bun 1', 'npx --yes bun@1 install', {}],
   ])('%s builds a member, and runs in the moved output', async (manager, install, fields) => {
     const [name = ''] = manager.split(' ');
-    const files = workspace(manager === 'yarn 1' ? '*' : 'workspace:*', fields);
+    const files = workspace(['yarn 1', 'npm 10'].includes(manager) ? '*' : 'workspace:*', fields);
     const ofPnpm = { 'pnpm-workspace.yaml': "packages:\n  - 'apps/*' # all\n  - shared\n" };
     await lock({ ...files, ...(name === 'pnpm' && ofPnpm) }, install);
-    const script = `build-node.sh --member apps/api --ship ${name} --omit-dev`;
+    const script = `build-node.sh --member apps/api --omit-dev ${name === 'npm' ? '' : `--ship ${name}`}`;
     expect(await build({}, script)).toContain(`${installed} with ${manager}.`);
     expect(await build({}, script)).toContain(reused);
 
@@ -227,8 +234,33 @@ describe('[nightly] with other tools', () => {
     const start = `env -i PATH=${folders} HOME=${at('home')} ${name} run start`;
     expect(await sh(start, 'unit/apps/api')).toContain('serves 7');
     expect(await sh('find unit -newer before', '.')).toBe('');
-    expect((await sh('find . -name isarray', 'unit')) !== '').toBe(manager === 'yarn 4');
+    expect((await sh('find . -name isarray', 'unit')) !== '').toBe(/^yarn [34]/.test(manager));
   });
+
+  test.each(['pnpm@9', 'pnpm@10', 'pnpm@12', 'yarn@1', 'yarn@4', 'bun@1'])(
+    "%s runs a dependency's script in the second build too",
+    async (packageManager) => {
+      const scripts = { postinstall: `cp ${at('work/input')} ${at('work/output')}` };
+      writeFiles(root, {
+        'package/package.json': manifest({ name: 'tool', version: '1.0.0', scripts }),
+      });
+      await sh('tar czf sources/tool.tgz package', '.');
+      const approvals = {
+        trustedDependencies: ['tool'],
+        dependenciesMeta: { tool: { built: true } },
+      };
+      const dependencies = { tool: 'file:./tool.tgz' };
+      await build({
+        'package.json': manifest({ packageManager, dependencies, ...approvals }),
+        ...(packageManager.startsWith('pnpm@1') && {
+          'pnpm-workspace.yaml': 'dangerouslyAllowAllBuilds: true',
+        }),
+        input: '1',
+      });
+      await build();
+      expect(read('work/output')).toBe('1');
+    },
+  );
 
   test('an addon compiles against the headers of the pinned Node.js', async () => {
     await build({

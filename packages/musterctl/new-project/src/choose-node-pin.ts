@@ -38,7 +38,6 @@ const aliases = new Map([
   ['node', '26'],
   ['stable', '26'],
   ['latest', '26'],
-  ['system', '*'],
 ]);
 
 const readMise = (text: string) => /^node(?:js)? *=[^"'\n]*["']([^"']+)/m.exec(text)?.[1];

@@ -76,7 +76,7 @@ function assertNeedsNothingOutside(manifest: PackageJson): void {
   );
   if (outside === undefined) return;
   throw new CommandFailedError(
-    `package.json takes ${outside[0]} from outside of this folder, but no workspace has this folder as a member: add it to "workspaces" of a package.json above, or to pnpm-workspace.yaml`,
+    `package.json takes ${outside[0]} from outside of this folder, but no workspace has this folder as a member: add it to "workspaces" or pnpm-workspace.yaml at the top of the workspace`,
   );
 }
 

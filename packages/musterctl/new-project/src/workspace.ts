@@ -32,7 +32,7 @@ export function findWorkspace(): Workspace | null {
 
 /** Returns null if the folder is not the root of a workspace. build-node.sh reads the same. */
 function readMemberPatterns(folder: string): string[] | null {
-  const yaml = readIfPresent(join(folder, 'pnpm-workspace.yaml'))?.replace(/(?:^|\s)#.*/gm, '');
+  const yaml = readIfPresent(join(folder, 'pnpm-workspace.yaml'))?.replace(/(?:^|[ \t])#.*/gm, '');
   const { workspaces } = readPackageJson(folder);
   if (yaml === undefined && !workspaces) return null;
 

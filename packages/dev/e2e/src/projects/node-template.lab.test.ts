@@ -8,6 +8,7 @@ import type { NpmRegistry } from '@muster/lab/fixtures/npm-registry';
 import { Lab, longLease, testLabName } from '@muster/lab/lab';
 import { repository, sh } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
+import { writeFiles } from '@muster/project-files/testing';
 
 jest.setTimeout(900_000);
 
@@ -26,15 +27,15 @@ require('http').createServer((_, res) => res.end(page)).listen(process.env.PORT)
   'node_modules/ms/index.js': 'throw new Error("this is the copy on the laptop");',
 };
 
-function musterctl(line: string): Promise<string> {
+function musterctl(line: string, directory = folder): Promise<string> {
   const env = `LAB_NAME=${lab.name} CURL_HOME=${registry.curlHome}`;
   const run = `said=$(${env} ${repository}/scripts/musterctl ${line} 2>&1)`;
-  return sh(`if ${run}; then echo "$said"; else echo "$said" >&2; exit 1; fi`, folder);
+  return sh(`if ${run}; then echo "$said"; else echo "$said" >&2; exit 1; fi`, directory);
 }
 
-async function page(): Promise<string> {
+async function page(host = 'shop.test'): Promise<string> {
   const { address } = await lab.machine(1);
-  return lab.net('curl', '-fsSk', '--connect-to', `::${address}:`, 'https://shop.test/');
+  return lab.net('curl', '-fsSk', '--connect-to', `::${address}:`, `https://${host}/`);
 }
 
 function pinnedVersion(): string {
@@ -85,4 +86,29 @@ test('[nightly] an undo brings the old Node.js back', async () => {
 
   await musterctl('rollout undo --yes shop');
   expect(await page()).toBe(before);
+});
+
+test('[nightly] a member of a workspace is served by pnpm, with its built sibling', async () => {
+  writeFiles(`${folder}/team`, {
+    'package.json': JSON.stringify({ engines: { pnpm: '>=12' } }),
+    'pnpm-workspace.yaml': 'packages: [apps/*, shared]',
+    'shared/package.json': JSON.stringify({
+      name: '@team/shared',
+      version: '1.0.0',
+      scripts: { build: 'echo "module.exports = 7" >index.js' },
+    }),
+    'apps/api/package.json': JSON.stringify({
+      name: 'api',
+      scripts: { start: 'pnpm run serve', serve: 'node server.js' },
+      dependencies: { '@team/shared': '*', ms: '2.1.3' },
+    }),
+    'apps/api/server.js': files['server.js'].replace("'first'", "require('@team/shared')"),
+  });
+  const member = `${folder}/team/apps/api`;
+  await musterctl(`env set api NPM_CONFIG_REGISTRY=${registry.url}`);
+  await musterctl('new node --host api.test', member);
+  await musterctl('apply --yes units', member);
+
+  expect(await page('api.test')).toMatch(/^7 v24\.\S+ 1000$/);
+  expect(registry.requests.join()).not.toContain('@team');
 });

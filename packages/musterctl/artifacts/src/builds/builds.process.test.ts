@@ -56,6 +56,22 @@ test.each(['with', 'without'])(
   },
 );
 
+test('an .npmrc is a source, unless it has a token that .musterignore does not allow', async () => {
+  const without = await key();
+  write({ '.npmrc': '//npm.example.org/:_authToken=${NPM_TOKEN}\n' });
+  expect(await key()).not.toBe(without);
+
+  write({ '.npmrc': '//npm.example.org/:_authToken=abc\n' });
+  expect(await key()).toBe(without);
+  const { out, err } = await run('lint shop/units');
+  expect(out + err).toMatch(/\.npmrc has a token.*\$\{NPM_TOKEN\}/);
+
+  write({ '.musterignore': '!.npmrc\n' });
+  const allowed = await key();
+  write({ '.npmrc': '//npm.example.org/:_authToken=def\n' });
+  expect(await key()).not.toBe(allowed);
+});
+
 test('what an inner repository ignores is no source, and a failing git is an error', async () => {
   git('init');
   git('init', 'lib');

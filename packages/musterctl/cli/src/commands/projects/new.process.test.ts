@@ -246,8 +246,8 @@ test.each([
   ['//npm.example.org/:_authToken=abc', true],
 ])('the .npmrc "%s" is left out: %s', async (text, isLeftOut) => {
   writeFiles(cli().dir, { '.npmrc': text });
-  await run('new node --project shop');
-  expect(read('.musterignore').includes('.npmrc')).toBe(isLeftOut);
+  const { out } = await run('new node --project shop');
+  expect(out.includes('.npmrc has a token')).toBe(isLeftOut);
 });
 
 test('new warns that the build does not get .env.production', async () => {

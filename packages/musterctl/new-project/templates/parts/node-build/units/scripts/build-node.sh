@@ -89,7 +89,7 @@ function matches(folder, pattern) {
 
 function members() {
   const { workspaces = [] } = manifestOf('.');
-  const yaml = read('pnpm-workspace.yaml').replace(/(?:^|\s)#.*/gm, '');
+  const yaml = read('pnpm-workspace.yaml').replace(/(?:^|[ \t])#.*/gm, '');
   const list = /^packages:(.*(?:\r?\n(?:[ -].*)?)*)/m.exec(yaml)?.[1] ?? '';
   const patterns = [
     ...(Array.isArray(workspaces) ? workspaces : (workspaces.packages ?? [])),
