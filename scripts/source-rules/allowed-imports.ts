@@ -85,6 +85,7 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   },
   'new-project': {
     packages: `${core} artifacts/* cli-base/* project-files`,
+    libraries: 'diff',
   },
   deploy: {
     packages: `${core} artifacts/* cli-base/* client new-project/* project-files

@@ -1,70 +1,93 @@
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { existsSync, lstatSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, posix } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { describeFsError } from '@muster/project-files';
+import { readIfPresent } from './application-files.ts';
 import type { ApplicationRequest } from './application-files.ts';
 import { planApplicationProject } from './application-project.ts';
+import { linesOf } from './merge-lines.ts';
+import {
+  formatRecord,
+  gitAttributes,
+  gitAttributesPath,
+  ignoreFilePath,
+  readWatchedInputs,
+  recordPath,
+  scriptChecksums,
+} from './project-record.ts';
 import { setupNotes } from './setup-notes.ts';
 import { fillStackTemplate, templateFileMode } from './stack-templates.ts';
-import type { StackTemplate } from './stack-templates.ts';
 
 /** Writes the folder `units` for the application in the working directory. Returns the lines to print. */
 export async function writeApplicationProject(
   request: ApplicationRequest,
   context: CommandContext,
 ): Promise<string[]> {
-  const project = await planApplicationProject(request, context.terminal);
-  const template = fillStackTemplate(project.template);
-  const { written, steps } = writeTemplate(template);
+  assertNoUnitsFolder();
+  const { template, notes, packages } = await planApplicationProject(request, context.terminal);
+  const filled = fillStackTemplate(template);
+  const inputs = readWatchedInputs(request, template);
+  const record = formatRecord({ request, template, inputs, scripts: scriptChecksums(template) });
+  const files = new Map([
+    ...filled.units,
+    [gitAttributesPath, gitAttributes],
+    [recordPath, record],
+  ]);
 
-  const notes = [...template.notes.split('\n').filter(Boolean), ...steps, ...project.notes];
-  const setup = await setupNotes(context, project.packages);
+  const ignorePath = ignoreFilePath(template);
+  const steps = missingIgnoreLinesNotes(ignorePath, filled.ignore);
+  if (filled.ignore !== undefined && !existsSync(ignorePath)) files.set(ignorePath, filled.ignore);
+  writeNewFiles(files);
+
+  const warnings = notes.filter((note) => note.startsWith('Warning:'));
+  const checks = [...linesOf(filled.notes).filter(Boolean), ...steps, ...warnings];
+  const setup = await setupNotes(context, packages);
   return [
+    ...notes.filter((note) => !warnings.includes(note)),
     `Wrote the project ${request.project} for https://${request.host}/:`,
-    ...written.map((path) => `  ${path}`),
+    ...[...files.keys()].map((path) => `  ${path}`),
     '',
-    notes.length === 0
+    checks.length === 0
       ? 'Deploy it with "musterctl apply units".'
       : 'Check these, and then run "musterctl apply units":',
-    ...notes.map((note) => `- ${note}`),
+    ...checks.map((note) => `- ${note}`),
     ...(setup.length === 0 ? [] : ['', ...setup]),
   ];
 }
 
-/** Writes all files or none, and replaces none. Returns their paths, and what is left to do. */
-function writeTemplate({ units, ignore }: StackTemplate): { written: string[]; steps: string[] } {
-  let isOwn = false;
-  try {
-    mkdirSync('units');
-    isOwn = true;
-    for (const [path, text] of units) {
-      mkdirSync(dirname(path), { recursive: true });
-      writeFileSync(path, text, { mode: templateFileMode(text) });
-    }
-    const written = [...units.keys()];
-    if (ignore === undefined) return { written, steps: [] };
-    if (writeUnlessPresent('.musterignore', ignore))
-      return { written: [...written, '.musterignore'], steps: [] };
-    const lines = ignore.trimEnd().replaceAll('\n', ' ');
-    return { written, steps: [`Your .musterignore was kept. It should have the lines: ${lines}`] };
-  } catch (cause) {
-    if (isOwn) rmSync('units', { recursive: true, force: true });
-    const { code, text } = describeFsError(cause);
-    const message =
-      code === 'EEXIST'
-        ? '"units" exists already, and nothing was written: move it away, or use another folder'
-        : `cannot write into ${process.cwd()}: ${text}`;
-    throw new CommandFailedError(message, { cause });
-  }
+export function assertNoUnitsFolder(): void {
+  if (lstatSync('units', { throwIfNoEntry: false }) === undefined) return;
+  throw new CommandFailedError(
+    '"units" exists already, and nothing was written. If "new" has written it, add to it with options such as --worker, or let it follow the application with --update. Otherwise move it away.',
+  );
 }
 
-function writeUnlessPresent(path: string, text: string): boolean {
+function missingIgnoreLinesNotes(path: string, wanted: string | undefined): string[] {
+  const own = wanted === undefined ? null : readIfPresent(path);
+  if (own === null) return [];
+  const missing = linesOf(wanted ?? '').filter(
+    (line) => line !== '' && !line.startsWith('#') && !linesOf(own).includes(line),
+  );
+  if (missing.length === 0) return [];
+  return [`Your ${path} was kept. Add these lines to it: ${missing.join(' ')}`];
+}
+
+/** The folder `units` appears last and as a whole, so that an interrupted `new` can be repeated. */
+function writeNewFiles(files: ReadonlyMap<string, string>): void {
+  const draft = '.musterctl-new-units';
   try {
-    writeFileSync(path, text, { flag: 'wx' });
-    return true;
-  } catch (error) {
-    if (describeFsError(error).code === 'EEXIST') return false;
-    throw error;
+    rmSync(draft, { recursive: true, force: true });
+    for (const [path, text] of files) {
+      const isUnit = path.startsWith('units/');
+      const target = isUnit ? posix.join(draft, posix.relative('units', path)) : path;
+      mkdirSync(dirname(target), { recursive: true });
+      writeFileSync(target, text, { mode: templateFileMode(text), flag: 'wx' });
+    }
+    renameSync(draft, 'units');
+  } catch (cause) {
+    rmSync(draft, { recursive: true, force: true });
+    const message = `cannot write into ${process.cwd()}: ${describeFsError(cause).text}`;
+    throw new CommandFailedError(message, { cause });
   }
 }

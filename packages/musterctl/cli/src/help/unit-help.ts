@@ -85,13 +85,14 @@ export const unitChangeHelp = {
 export const projectHelp = {
   new: {
     details:
-      'It needs no cluster, and prints the steps that are left before the first deploy. In a folder of unit files it writes muster.yaml, which launches what systemd would start at boot. For an application it writes the folder "units", unless that exists. For node, nextjs, django and php it also writes a .musterignore, unless there is one. node, nextjs and django are built on a machine at each apply, and the first two bring their own Node.js. "new postgres" writes the folder "postgres" instead. "new sync" adds a job to the folder "sync", which deploys each push to a repository, with the rights of --as-deployer if that is given.',
+      'It needs no cluster, and prints the steps that are left before the first deploy. In a folder of unit files it writes muster.yaml, which launches what systemd would start at boot. For an application it finds the stack, and writes the folder "units". If that exists, --with, --migrate, --worker, --cron, --start and --check add to it, and --update lets it follow the application. Both keep your edits, and write nothing if a change does not merge. For node, nextjs, django and php it also writes a .musterignore, unless there is one. node, nextjs and django are built on a machine at each apply, and the first two bring their own Node.js. "new postgres" writes the folder "postgres" instead. "new sync" adds a job to the folder "sync", which deploys each push to a repository, with the rights of --as-deployer if that is given.',
     examples: [
-      ['new', 'writes muster.yaml for the unit files in this folder'],
+      ['new', 'makes a project of the application or the unit files in this folder'],
       ['new node --host shop.example.com', 'writes the units for a Node.js program'],
       ['new node --with postgres --migrate bin/migrate', 'adds a database and its migration'],
       ['new node --worker bin/jobs --check /up', 'adds a worker, and checks /up'],
-      ['new node --update', 'moves the pinned Node.js to its newest release'],
+      ["new --cron '0 3 * * * node report.js'", 'adds a nightly job, also to an existing project'],
+      ['new --update', 'follows the application, and renews the scripts and Node.js'],
       ['new postgres', 'writes a PostgreSQL that is replicated on three machines'],
       ['new sync git@git.example:shop.git --path units', 'lets the cluster follow a repository'],
       ['new static --project docs', 'writes the project docs, which serves the folder dist'],

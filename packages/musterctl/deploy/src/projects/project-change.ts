@@ -27,6 +27,7 @@ import { findEnvironmentProblems } from '@muster/artifacts/environments/environm
 import { XFilesDigestWriter } from '@muster/artifacts/files/files-resolver';
 import type { FileSourceOptions } from '@muster/artifacts/files/source-reader';
 import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
+import { staleUnitsWarnings } from '@muster/new-project/application-inputs';
 import { unknownLocation } from './located-plan.ts';
 import type { SourceLineMapper } from './located-plan.ts';
 import { diffOptionValues } from './option-lines.ts';
@@ -71,6 +72,8 @@ type Deployment = SelectedDeployment &
     readonly imageContexts?: readonly string[];
     /** The names that Compose files have looked up in musterctl's environment. */
     readonly composeVariables?: readonly string[];
+    /** Says where the units have not followed their application. These are printed already. */
+    readonly warnings?: readonly string[];
   };
 
 /**
@@ -91,6 +94,8 @@ export async function readDeployment(
     if (source.origin === undefined)
       for (const warning of ignoredSubdirectoryWarnings(paths))
         context.terminal.printError(warning);
+    const warnings = staleUnitsWarnings(paths, tree);
+    for (const warning of warnings) context.terminal.printError(warning);
     let selected: Deployment = selectDeployment(directory, options, paths, tree);
     if (selected.units.some((unit) => dockerfileSourceOf(unit) !== null)) {
       const { resolveDockerfileImages } =
@@ -101,6 +106,7 @@ export async function readDeployment(
     return {
       ...selected,
       ...source,
+      warnings,
       ...(directory.build && { build: { settings: directory.build, layers: paths } }),
       units: await pinQuadletImages(context, selected, options),
     };

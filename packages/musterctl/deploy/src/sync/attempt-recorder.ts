@@ -43,6 +43,8 @@ export class AttemptRecorder {
   project: string | null = null;
   /** The step to record if the sync fails now. Null if that would say nothing about the commit. */
   stepOnFailure: AttemptStep | null = null;
+  /** These end the recorded log, so that whoever has pushed sees them even after a success. */
+  warnings: readonly string[] = [];
   readonly #run: Run;
   readonly #startedAt = Date.now();
   #commit: Commit;
@@ -129,7 +131,9 @@ export class AttemptRecorder {
   }
 
   #wholeLog(): { log?: string } {
-    return this.#log === undefined ? {} : { log: this.#log };
+    if (this.#log === undefined && this.warnings.length === 0) return {};
+    const warnings = this.warnings.map((line) => `${line}\n`).join('');
+    return { log: `${this.#log ?? ''}${warnings}`.slice(-maxAttemptLogLength) };
   }
 
   async #storedError(): Promise<string | null> {

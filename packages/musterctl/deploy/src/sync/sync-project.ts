@@ -183,6 +183,7 @@ async function fetchAndSync(
     const directory = await readDeployment(sync, paths, options, { tree, origin });
     if (own !== undefined) assertOwnProject(sync, own, directory.project ?? own);
     attempt.project = directory.project ?? attempt.project;
+    attempt.warnings = directory.warnings ?? [];
     // An older musterctl synced this commit without uploading files. With files it would look like a
     // new commit, and be applied again even if a user has undone it since.
     const isUnchanged = isKnown(sync, {

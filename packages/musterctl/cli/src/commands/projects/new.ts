@@ -4,19 +4,27 @@ import { Argument, InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import { reservedNameProblem } from '@muster/core';
 import { exactHostProblem } from '@muster/core/routes';
-import { UsageError } from '@muster/cli-base/args/errors';
+import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import type { ApplicationRequest } from '@muster/new-project/application-files';
+import {
+  addToApplicationProject,
+  findExistingRequest,
+  updateApplicationProject,
+} from '@muster/new-project/change-application-project';
 import { parseNodeVersion, updateNodePin } from '@muster/new-project/choose-node-pin';
 import { detectStack, nothingFoundMessage } from '@muster/new-project/detect-stack';
 import { createPostgresFolder, updatePostgresFolder } from '@muster/new-project/postgres-folder';
 import { databaseNames, stackNames } from '@muster/new-project/stack-templates';
 import type { DatabaseName } from '@muster/new-project/stack-templates';
 import { assertNoSettings, writeUnitsProject } from '@muster/new-project/units-folder';
-import { writeApplicationProject } from '@muster/new-project/write-application-project';
+import {
+  assertNoUnitsFolder,
+  writeApplicationProject,
+} from '@muster/new-project/write-application-project';
 import type { NewSyncOptions } from '@muster/deploy/sync/sync-folder';
 import { withSyncOptions } from '@muster/deploy/sync/sync-options';
 
@@ -78,10 +86,10 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
     )
     .option('--build', 'let a machine build a static site or a Go module')
     .option('--no-build', 'send this folder as it is, for the runtime that the machines have')
-    .option('--force', 'write the units even if they probably cannot serve')
+    .option('--force', 'go on if the units probably cannot serve, or a change does not merge')
     .option(
       '--update',
-      'move the pinned Node.js to its newest release, or renew "postgres" or "sync"',
+      'follow the application and renew its Node.js, or renew "postgres" or "sync"',
     );
   addSyncOptions(verb).action(async (stack?: string, url?: string) => {
     const options = verb.optsWithGlobals<NewOptions>();
@@ -128,14 +136,17 @@ async function write(
   if (named !== undefined) assertOptionsFit(named, options);
   if (named === 'postgres') return writePostgres(options);
   if (named === 'sync') return writeSync(options, terminal);
-  if (options.update) return update(named ?? 'node', options, terminal);
+  if (options.update) return update(named, options, terminal);
   if (named === 'units') return writeUnits(options);
+  const existing = additionOptions.some((name) => name in options) ? findExistingRequest() : null;
+  if (existing !== null) return add(existing, named, options, context);
   if (named !== undefined) return writeApplicationProject(requestOf(named, options), context);
 
   assertNoSettings();
   const { stack, what, evidence, needsBuildOption } = await detectStack(terminal);
   assertOptionsFit(stack, options);
   if (stack === 'units') return writeUnits(options);
+  assertNoUnitsFolder();
   terminal.print(`Found ${what}, for the stack ${stack}: ${evidence}.`);
   const detected = needsBuildOption ? { build: true, ...options } : options;
   return writeApplicationProject({ ...requestOf(stack, detected), isDetected: true }, context);
@@ -164,13 +175,47 @@ function pinsNode(stack: string, build: boolean | undefined): boolean {
   return build !== false && ['node', 'nextjs', 'static'].includes(stack);
 }
 
-function update(stack: string, options: NewOptions, terminal: Terminal): Promise<string[]> {
-  if (!pinsNode(stack, options.build))
-    throw new UsageError('--update is only for node, nextjs, postgres and sync');
+async function update(
+  named: string | undefined,
+  options: NewOptions,
+  terminal: Terminal,
+): Promise<string[]> {
   const given = givenApplicationOption(options);
   if (given !== undefined)
-    throw new UsageError(`--update changes only the version of Node.js, so leave out ${given}`);
-  return updateNodePin(options.node, terminal);
+    throw new UsageError(`--update adds nothing, so leave out ${given}, or run it separately`);
+  const existing = findExistingRequest();
+  const { node, force = false } = options;
+  // "new node --update" is also the command for the Node.js of nextjs and static.
+  const isForNode = pinsNode(named ?? 'node', options.build);
+  if (existing !== null && (isForNode || named === existing.stack))
+    return updateApplicationProject(existing, { node, force }, terminal);
+  if (isForNode) return updateNodePin(node, terminal);
+  throw new UsageError(
+    `--update is only for node, nextjs, postgres and sync, or beside the folder "units" that "new ${named ?? 'node'}" has written`,
+  );
+}
+
+const additionOptions = ['with', 'start', 'migrate', 'worker', 'cron', 'check', 'dbVariable'];
+
+/** The options that made the folder may be repeated, but cannot change it. */
+function add(
+  existing: ApplicationRequest,
+  stack: string | undefined,
+  options: NewOptions,
+  context: CommandContext,
+): Promise<string[]> {
+  const given = { ...options, stack };
+  for (const key of ['stack', 'project', 'host', 'build'] as const) {
+    if (given[key] === undefined || given[key] === existing[key]) continue;
+    throw new CommandFailedError(
+      `"units" exists already, with another ${key} (${existing[key]}), and nothing was written: leave that out to add to it, or move it away`,
+    );
+  }
+  if (options.node !== undefined && options.node !== existing.node)
+    throw new UsageError('an addition keeps the Node.js: change it with "new --update --node"');
+  const { project, host } = existing;
+  const additions = requestOf(existing.stack, { ...options, project, host });
+  return addToApplicationProject(existing, additions, context);
 }
 
 function writeUnits(options: NewOptions): string[] {

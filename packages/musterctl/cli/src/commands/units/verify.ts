@@ -35,6 +35,7 @@ import { findEnvironmentProblems } from '@muster/artifacts/environments/environm
 import { XFilesDigestWriter } from '@muster/artifacts/files/files-resolver';
 import type { FileSourceOptions } from '@muster/artifacts/files/source-reader';
 import { textFormatOption } from '@muster/cli-base/output/print-data';
+import { staleUnitsWarnings } from '@muster/new-project/application-inputs';
 import { checkQuadlets } from '../../units/check-quadlets.ts';
 import { podmanNetworkWarnings } from '../../units/network-warnings.ts';
 import { readUnitFile } from '../../units/read-unit-file.ts';
@@ -125,6 +126,7 @@ function ignoredFileWarnings(found: ReturnType<typeof findUnitSources>): string[
   return [
     ...ignoredDropInWarnings(found.sources),
     ...ignoredSubdirectoryWarnings(found.directories),
+    ...staleUnitsWarnings(found.directories, diskFileReader(found.directories)),
   ];
 }
 

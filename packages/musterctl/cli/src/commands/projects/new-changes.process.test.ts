@@ -1,0 +1,168 @@
+// needs: commit:8d2aef9dd
+import { execFile } from 'node:child_process';
+import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { writeFiles } from '@muster/project-files/testing';
+import { useCliCluster } from '../../testing/cli-cluster.ts';
+
+jest.setTimeout(300_000);
+
+const cli = useCliCluster();
+const exec = promisify(execFile);
+const run = (line: string, ...more: string[]) => cli().musterctl(...line.split(' '), ...more);
+const at = (name: string): string => path.join(cli().dir, name);
+const read = (name: string): string => readFileSync(at(name), 'utf8');
+const write = (files: Record<string, string>) => writeFiles(cli().dir, files);
+const edit = (name: string, from: string | RegExp, to: string) =>
+  write({ [name]: read(name).replace(from, to) });
+const startScript = (start: string) => ({ 'package.json': JSON.stringify({ scripts: { start } }) });
+const web = 'units/shop-web@.service';
+const record = 'units/.musterctl-new.json';
+
+/** Returns the files in `units`, without the record. */
+function readUnits(): Record<string, string> {
+  const files = readdirSync(at('units'), { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => path.relative(cli().dir, path.join(entry.parentPath, entry.name)));
+  return Object.fromEntries(
+    files.filter((name) => name !== record).map((name) => [name, read(name)]),
+  );
+}
+
+/** The folder of the test has the socket of its cluster, which no source may contain. */
+function ignoreSocket(): void {
+  write({ '.musterignore': `${read('.musterignore')}muster.sock\n` });
+}
+
+async function runReleased(line: string): Promise<void> {
+  const builder = path.join(__dirname, '../../../../../../scripts/build-release');
+  const program = path.join((await exec(builder, ['8d2aef9dd'])).stdout.trim(), 'musterctl.cjs');
+  const options = { cwd: cli().dir, env: { MUSTER_ENDPOINT: cli().socket } };
+  await exec(process.execPath, [program, ...line.split(' ')], options);
+}
+
+const parts = '--with postgres,redis --migrate ./up --worker ./work --check /up --cron';
+const cron = '0 3 * * * ./report';
+
+test.each(['node', 'php', 'container'])(
+  'adding to %s gives the files of a new project',
+  async (stack) => {
+    write({ ...startScript('node a.js'), '.nvmrc': '22', Dockerfile: 'FROM debian\n' });
+    await run(`new ${stack} --project shop ${parts}`, cron);
+    const expected = readUnits();
+    rmSync(at('units'), { recursive: true });
+    await run(`new ${stack} --project shop`);
+    const oldRecord = read(record);
+
+    expect(await run(`new ${parts}`, cron)).toMatchObject({
+      status: 0,
+      out: expect.stringContaining('\n+ units/shop-db.service\n'),
+    });
+    expect(readUnits()).toEqual(expected);
+    expect((await run(`new ${stack} ${parts}`, cron)).out).toBe('The units have that already.\n');
+    // This is what a killed process leaves.
+    write({ [record]: oldRecord });
+    rmSync(at('units/shop-job.timer'));
+    expect(await run(`new ${parts}`, cron)).toMatchObject({ status: 0 });
+    expect(readUnits()).toEqual(expected);
+  },
+);
+
+test('edits and deletions are kept, and a conflict writes nothing', async () => {
+  write(startScript('node a.js'));
+  await run('new node --project shop --worker ./work');
+  edit(web, /^ExecStart=.*/m, 'ExecStart=/bin/mine\nEnvironment=MINE=1');
+  edit('units/scripts/build-node.sh', /$/, '# mine\n');
+  rmSync(at('units/shop-worker.service'));
+  const before = readUnits();
+
+  const refused = await run('new --with redis --migrate ./up --start ./serve');
+  expect(refused).toMatchObject({ status: 1, err: expect.stringMatching(/\+ ExecStart=.*serve/) });
+  expect(readUnits()).toEqual(before);
+
+  const { out } = await run('new --with redis --migrate ./up');
+  expect(out).toContain('if the new units need it: Environment=MINE=1');
+  expect(read(web)).toMatch(
+    /^After=shop-redis.service shop-migrate.service$.*^ExecStart=\/bin\/mine$/ms,
+  );
+  expect(read('units/scripts/build-node.sh')).toContain('# mine');
+  expect(existsSync(at('units/shop-worker.service'))).toBe(false);
+});
+
+test('a new database does not replace one that is in use, unless that is forced', async () => {
+  const settings = `os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'config.settings')`;
+  write({ 'manage.py': settings, 'config/wsgi.py': '', 'config/settings.py': '' });
+  await run('new django --project shop');
+  expect(await run('new --with postgres')).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('SQLite'),
+  });
+  expect(await run('new --with postgres --force')).toMatchObject({ status: 0 });
+  expect(await run('new --update')).toMatchObject({ out: 'The units are up to date.\n' });
+  expect(read('units/shop-web.service')).toMatch(/shop-db-url.*^StateDirectory=shop-data$/ms);
+
+  write({ variables: 'REDIS_URL=redis://elsewhere\n' });
+  expect(await run('env import shop variables')).toMatchObject({ status: 0 });
+  expect((await run('new --with redis')).err).toContain('has a REDIS_URL');
+});
+
+test('lint and plan warn of a changed application until --update has followed it', async () => {
+  write(startScript('node a.js'));
+  await run('new node --no-build --project shop');
+  ignoreSocket();
+  edit(web, 'Restart=always', 'Restart=on-failure');
+  expect((await run('lint units')).err).not.toContain('has changed');
+
+  write({ ...startScript('node b.js'), Procfile: 'worker: node work.js\n' });
+  await run('new --check /up');
+  for (const verb of ['lint', 'plan'])
+    expect((await run(verb, at('units'))).err).toMatch(
+      /"scripts.start" of package.json has changed.*--update" in \/.*\n.*the Procfile has changed/,
+    );
+
+  expect(await run('new --update')).toMatchObject({ status: 0 });
+  expect(read(web)).toMatch(/^ExecStart=node b.js$.*^Restart=on-failure$/ms);
+  expect(read('units/shop-worker.service')).toContain('ExecStart=node work.js\n');
+  expect((await run('lint units')).err).not.toContain('has changed');
+
+  rmSync(at('Procfile'));
+  await run('new --update');
+  expect(existsSync(at('units/shop-worker.service'))).toBe(false);
+});
+
+test('what 0.6.0 has written and deployed has an empty plan', async () => {
+  write(startScript('node a.js'));
+  await runReleased('new node --no-build --project shop --worker ./work');
+  ignoreSocket();
+  await runReleased('apply --yes --no-block units');
+  expect(await run('plan --exit-code units')).toMatchObject({ status: 0 });
+
+  // The record is no part of a plan.
+  await run('new --update');
+  expect(existsSync(at(record))).toBe(true);
+  expect(await run('plan --exit-code units')).toMatchObject({ status: 0 });
+});
+
+test.each(['node', 'nextjs', 'django'])(
+  '%s of 0.6.0 gets a part and the current scripts',
+  async (stack) => {
+    write({ ...startScript('node a.js'), '.nvmrc': '22', 'requirements.txt': 'django\n' });
+    await run(`new ${stack} --project shop --with redis`);
+    const current = readUnits();
+    for (const name of ['units', '.musterignore']) rmSync(at(name), { recursive: true });
+    await runReleased(`new ${stack} --project shop --worker ./work`);
+    ignoreSocket();
+    write({ '.npmrc': 'legacy-peer-deps=true\n' });
+    expect((await run('lint units')).err.includes('does not get .npmrc')).toBe(stack !== 'django');
+
+    expect(await run('new --with redis --worker ./mail')).toMatchObject({ status: 0, err: '' });
+    for (const [name, text] of Object.entries(current))
+      if (/scripts\/(?:build|python|redis)/.test(name)) expect(read(name)).toBe(text);
+    expect(read('units/shop-worker.service')).toMatch(/shop-redis-url/);
+    expect(read('units/shop-worker-2.service')).toContain('./mail');
+    const linted = await run('lint units');
+    expect(linted.status).toBe(0);
+    expect(linted.err).not.toContain('.npmrc');
+  },
+);
