@@ -707,6 +707,7 @@ export {
   variablesFingerprint,
 } from './projects/project-variables.ts';
 export { environmentVariables, isFileOfEnvironment } from './projects/environment-variables.ts';
+export { findUndeclaredPortHolders } from './projects/port-holders.ts';
 export { findRolloutBlockers } from './projects/rollout-blockers.ts';
 export { unitsWaitingForOrder } from './projects/rollout-order.ts';
 export { rolloutScope } from './projects/rollout-scope.ts';

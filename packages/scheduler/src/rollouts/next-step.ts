@@ -9,6 +9,7 @@ import {
   isDroppedByRevision,
   isInUnfinishedChange,
   findRolloutBlockers,
+  findUndeclaredPortHolders,
   removalProgress,
   rolloutScope,
   unitFactsIn,
@@ -91,33 +92,48 @@ export function nextRolloutStep(
       isInUnfinishedChange(snapshot, unit) && unitProgress(snapshot, unit).state !== 'skipped',
   );
   const unavailable = new Set([...notUp, ...onTrial.map(({ name }) => name)]);
-  const writing = writingStep(snapshot, project, revision, unavailable);
+  const mayGo = ({ name }: Unit): boolean =>
+    !isBeingRestored(snapshot, name) &&
+    !keptCopyBlocksDestroy(snapshot, name, revisionRequestedAt(snapshot, revision));
+  const destroy = (units: readonly Unit[]) =>
+    destroyingStep(snapshot, project, revision, units, options.at);
+  // These end before the others are written, whose first start would fail on the port.
+  const holders = findUndeclaredPortHolders(snapshot, revision, scope);
+  const freeing = destroy(toDestroy.filter((unit) => holders.has(unit.name) && mayGo(unit)));
+  if (freeing !== null) return { ...readiness, step: freeing };
+  const ending = destroyed.filter((name) => removalProgress(snapshot, name).state !== 'done');
+  const awaitsPort = new Set(ending.flatMap((name) => holders.get(name) ?? []));
+  const writing = writingStep(snapshot, project, revision, unavailable, awaitsPort);
   if (writing !== null) return { ...readiness, step: writing };
   const early = planEarlyDestroys(snapshot, revision, scope, notUp);
   const isUp =
     project.unwritten.length + unavailable.size + early.waiting.size + early.awaited.size === 0;
-  const going = toDestroy
-    .filter(({ name }) => isUp || early.going.has(name))
-    .filter(({ name }) => !isBeingRestored(snapshot, name))
-    .filter(
-      ({ name }) => !keptCopyBlocksDestroy(snapshot, name, revisionRequestedAt(snapshot, revision)),
-    );
-  const owned = going.flatMap((unit) => dataOwnerWrite(snapshot, project.name, unit));
-  if (owned.length > 0) return { ...readiness, step: { type: 'homes', project, writes: owned } };
-  const destroyedBy = { ...revision.origin, at: options.at };
-  const writes = going.map(({ name, modRevision }) => {
-    return { name, expect: modRevision, set: null, destroyedBy };
-  });
-  if (writes.length > 0) return { ...readiness, step: { type: 'units', project, writes } };
-  const isOver =
-    isUp &&
-    toDestroy.length === 0 &&
-    destroyed.every((name) => removalProgress(snapshot, name).state === 'done');
+  const pruning = destroy(
+    toDestroy.filter(({ name }) => isUp || early.going.has(name)).filter(mayGo),
+  );
+  if (pruning !== null) return { ...readiness, step: pruning };
+  const isOver = isUp && toDestroy.length === 0 && ending.length === 0;
   if (!isOver) return { ...readiness, step: null };
   if (revision.units.size === 0)
     return { ...readiness, step: endingStep(snapshot, project, revision) };
   const done = { ...project, done: [...project.done, revision.number], doneAt: options.at };
   return { ...readiness, step: { type: 'progress', project: done } };
+}
+
+function destroyingStep(
+  snapshot: ClusterSnapshot,
+  project: Project,
+  { origin }: ProjectRevision,
+  going: readonly Unit[],
+  at: number,
+): RolloutWrite | null {
+  const owned = going.flatMap((unit) => dataOwnerWrite(snapshot, project.name, unit));
+  if (owned.length > 0) return { type: 'homes', project, writes: owned };
+  const destroyedBy = { ...origin, at };
+  const writes = going.map(({ name, modRevision }) => {
+    return { name, expect: modRevision, set: null, destroyedBy };
+  });
+  return writes.length > 0 ? { type: 'units', project, writes } : null;
 }
 
 /** Notes in a sticky unit's pin whose data stay behind, before the unit is destroyed. */
@@ -153,13 +169,14 @@ function writingStep(
   project: Project,
   revision: ProjectRevision,
   notYetAvailable: ReadonlySet<string>,
+  awaitsPort: ReadonlySet<string>,
 ): RolloutWrite | null {
   const { due, blocked } = dueUnitWrites(snapshot, project, revision);
   const pins = pinWrites(snapshot, revision, due);
   if (pins.length > 0) return { type: 'homes', project, writes: pins };
   const held = unitsWaitingForOrder(snapshot, { project, revision, due, blocked, notYetAvailable });
   const mustWait = ({ name }: DueUnitWrite): boolean =>
-    held.has(name) || isBeingRestored(snapshot, name);
+    held.has(name) || awaitsPort.has(name) || isBeingRestored(snapshot, name);
   const waiting = due.filter(mustWait);
   const writes = due
     .filter((unit) => !mustWait(unit))
