@@ -134,7 +134,11 @@ function lateCrashes({ snapshot, revision, scope, known }: Context): Entry[] {
     if (upMs === 0 || upMs < availability.minReadyMs) return [];
     if (check === null && scope.toDestroy.length === 0) return [];
     const span = formatTimeSpan(Math.round(upMs / 1000) * 1000);
-    const reason = `${formatUnitFailure(name, result, exit)} after ${span}; \`musterctl restart ${name}\` tries it again`;
+    const what =
+      result === 'success'
+        ? `it ended without an error after ${span}, but a service has to keep running`
+        : `${formatUnitFailure(name, result, exit)} after ${span}`;
+    const reason = `${what}; \`musterctl restart ${name}\` tries it again`;
     return [[name, { reason, failed: { machine: crashed.machine, invocationId } }] as const];
   });
 }

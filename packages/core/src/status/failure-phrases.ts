@@ -66,6 +66,8 @@ export function healthCheckNote({ check }: Pick<UnitState, 'check'>): string | n
 }
 
 export function describeCrash(unit: string, { result, exit, ranMs }: Crash): string {
+  if (result === 'success')
+    return `an earlier run has ended without an error after ${formatTimeSpan(ranMs)}`;
   const how = result === 'unknown' ? '' : ` (${formatUnitFailure(unit, result, exit ?? null)})`;
   return `an earlier run has crashed after ${formatTimeSpan(ranMs)}${how}`;
 }

@@ -1,4 +1,4 @@
-import { fetchInvocationLog } from './invocation-log.ts';
+import { fetchInvocationLog, indentLogLines } from './invocation-log.ts';
 
 test("the lines under a failure leave out systemd's messages and podman's events", async () => {
   const entries = [
@@ -37,4 +37,27 @@ test('the properties of an error of Node.js do not push it out of the lines', as
   expect(await fetchInvocationLog({ journal }, invocation, 2)).toEqual(
     error.map((line) => `node: ${line}`),
   );
+});
+
+test('a full heap gets its hint, although a long native stack trace follows', async () => {
+  const error = 'FATAL ERROR: Reached heap limit Allocation failed - JavaScript heap out of memory';
+  const frames = Array.from({ length: 14 }, (_, i) => `${i + 1}: 0xb8d0a3 [node]`.padStart(19));
+  async function* journal(): AsyncGenerator<Uint8Array> {
+    for (const MESSAGE of [error, '----- Native stack trace -----', ...frames])
+      yield Buffer.from(`${JSON.stringify({ MESSAGE, _COMM: 'node', INVOCATION_ID: 'i' })}\n`);
+  }
+  const invocation = { unit: 'web.service', machine: 'm', invocationId: 'i' };
+  const shown = indentLogLines(await fetchInvocationLog({ journal }, invocation, 5));
+  expect(shown[0]).toBe(`  node: ${error}`);
+  expect(shown.join('\n')).toContain('--max-old-space-size');
+});
+
+test.each([
+  ["Error: EROFS: read-only file system, rmdir '/srv/shop/dist'", true],
+  ["OSError: [Errno 30] Read-only file system: 'uploads'", true],
+  ['SqliteError: attempt to write a readonly database', true],
+  ['sqlite3.OperationalError: unable to open database file', true],
+  ['error: cannot execute INSERT in a read-only transaction', false],
+])('%s gets the hint about the read-only folder: %s', (line, isHinted) => {
+  expect(indentLogLines([line]).join('\n').includes('Sticky=yes')).toBe(isHinted);
 });

@@ -1,6 +1,7 @@
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import { shorten } from '../output/plain-text.ts';
+import { hintsForLog } from './log-hints.ts';
 
 /** Identifies one systemd invocation of a unit, which may have left that machine since. */
 interface UnitInvocation {
@@ -18,6 +19,8 @@ const shownLines = 10;
 const fetchedLines = 60;
 const journalTimeoutMs = 5000;
 const maxWidth = 500;
+/** Node.js prints many such lines after a fatal error, as when its heap is full. */
+const nativeFrame = /^\S+: +(?:\d+: 0x[0-9a-f]+|-+ Native stack trace)/;
 
 /**
  * Fetches the last log lines of a unit invocation, such as `web[812]: no such column`. They only
@@ -75,7 +78,9 @@ async function readEntries(
 /** Keeps only the first frame of a stack trace of Node.js, Java or .NET, whose error stands above it. */
 function lastLines(all: readonly string[], count: number): string[] {
   const isFrame = (i: number): boolean => /^\S+: \s+at /.test(all[i] ?? '');
-  const lines = all.filter((_, i) => !isFrame(i) || !isFrame(i - 1));
+  const lines = all.filter(
+    (line, i) => (!isFrame(i) || !isFrame(i - 1)) && !nativeFrame.test(line),
+  );
   // After an error, Node.js prints its properties and its own version, which would push it out.
   const end = lines.findLastIndex((line) => /^\S+: Node\.js v\d/.test(line));
   const error = lines.findLastIndex((line, i) => i < end && /^\S+: \w*error\b/i.test(line));
@@ -98,9 +103,10 @@ function spanAround(entries: readonly Entry[]): Span {
   };
 }
 
-/** Indents, truncates and sanitizes journal lines for printing below a failure. */
+/** Indents, truncates and sanitizes journal lines for printing below a failure, and adds hints. */
 export function indentLogLines(lines: readonly string[]): string[] {
-  return lines.map((line) => `  ${escapeControls(shorten(line.replaceAll('\t', '  '), maxWidth))}`);
+  const shown = lines.map((line) => escapeControls(shorten(line.replaceAll('\t', '  '), maxWidth)));
+  return [...shown, ...hintsForLog(lines)].map((line) => `  ${line}`);
 }
 
 function parseEntry(line: string): Entry {
