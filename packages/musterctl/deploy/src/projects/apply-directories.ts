@@ -19,16 +19,23 @@ export async function applyDirectories(
   options: ApplyOptions,
 ): Promise<void> {
   const read = (mayBuild: boolean) => readDesiredProject(context, paths, { ...options, mayBuild });
+  const planned = await read(options.plan === undefined);
+  await buildAndApply(context, planned, () => read(true), options);
+  await printPublicKeys(context, planned.request, options);
+}
+
+async function buildAndApply(
+  context: CommandContext,
+  planned: DesiredProject,
+  readWithImages: () => Promise<DesiredProject>,
+  options: ApplyOptions,
+): Promise<void> {
   const { plan: approved, ...others } = options;
-  const planned = await read(approved === undefined);
   const base = planned.unbuilt?.size ? await acceptedBase(context, planned, approved) : null;
-  if (base === null) {
-    await applyProject(context, planned, options);
-    return printPublicKeys(context, planned.request, options);
-  }
+  if (base === null) return applyProject(context, planned, options);
 
   // Images are built while the directories are read, so an approved plan needs a second reading.
-  let built = approved === undefined ? planned : await read(true);
+  let built = approved === undefined ? planned : await readWithImages();
   await runInterruptibly(async (signal) => {
     built = (await built.build?.(signal)) ?? built;
   });
