@@ -219,3 +219,13 @@ test('a killed musterctl and a destroyed project leave nothing behind', async ()
   expect(await sh('ls -A /var/cache/private/muster-build/shop')).toBe('');
   expect(await ctl('list-unit-files')).not.toContain('.service');
 });
+
+test('a failed first build names the withheld variables, and destroy removes its cache', async () => {
+  await put({ 'units/muster.yaml': settings('exit 1').replace('shop', 'draft') });
+  await ctl('env set draft API_URL=https://api.test');
+  expect(await apply()).toMatch(/the build does not get API_URL\.[^]*status 1$/);
+
+  expect(await ctl('destroy --yes --project draft')).toMatch(/cache on .* is removed.\nstatus 0$/);
+  expect(await sh('ls -A /var/cache/private/muster-build/draft')).toBe('');
+  expect(await ctl('destroy --yes --project draft')).toMatch(/no project draft.*\nstatus 1$/);
+});

@@ -46,3 +46,14 @@ export async function readBuildVariables(
   const hidden = names.filter((name) => !passed.includes(name));
   return { passed, hidden, fingerprint: answer.fingerprint };
 }
+
+/** Returns the names that a build does not get. They are only for a note, so a failed read gives none. */
+export async function readWithheldVariables(
+  client: ApiClient,
+  project: string,
+  { passed, hidden }: BuildVariables,
+): Promise<readonly string[]> {
+  if (passed.length > 0) return hidden;
+  const answer = await client.variables(project).catch(() => null);
+  return answer?.variables.map(({ name }) => name) ?? [];
+}

@@ -12,7 +12,7 @@
 #   build COMMAND         replies `done`, or why not
 #   list OUTPUT           sends the entries of an output, an empty word, and its files' checksums
 #   send OUTPUT FILE...   sends the contents of these files
-#   clean                 removes everything, and replies `done`
+#   clean                 removes everything, and replies `done`, or `empty` if nothing was built here
 set -euo pipefail
 
 export PATH=/usr/local/bin:/usr/bin:/bin
@@ -39,6 +39,13 @@ remove() {
 
 clean() {
   remove "$work" "$top/tmp" "$top/reply" "$top/cache" "$top/home" "$top/os-release"
+}
+
+clean_and_reply() {
+  local reply=empty
+  if [[ -d $work ]]; then reply='done'; fi
+  clean
+  echo "$reply"
 }
 
 # The cache may hold programs that were compiled for the libraries of another release.
@@ -179,10 +186,7 @@ while read -r step bytes; do
     build) build "${words[0]}" ;;
     list) list "${words[0]}" ;;
     send) reply_with print_contents "$work/${words[0]:-.}" "${words[@]:1}" ;;
-    clean)
-      clean
-      echo 'done'
-      ;;
+    clean) clean_and_reply ;;
     *) exit 2 ;;
   esac
 done

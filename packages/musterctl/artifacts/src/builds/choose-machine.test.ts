@@ -69,3 +69,14 @@ test('a build runs on the oldest release, even if a newer machine has more room'
   const other = machine('d', 8192, { release: '12', architecture: 'arm64' });
   expect(choose([...upgraded, other])).toEqual(choose(upgraded));
 });
+
+test.each([
+  ['22.04', '13'],
+  ['22.04', '12'],
+  ['12', '24.04'],
+  ['24.04', '13'],
+  ['13', '25.10'],
+])('between Debian and Ubuntu, %s is older than %s', (older, newer) => {
+  const machines = [machine('a', 8192, { release: newer }), machine('b', 512, { release: older })];
+  expect(choose(machines)[0]).toBe('b');
+});

@@ -2,8 +2,10 @@ import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, messageOf } from '@muster/core';
 import { buildCacheDirectoryOf } from '@muster/core/confinement';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
+import { chooseBuildMachine } from './choose-machine.ts';
 import { hashesOf, machineMark } from './output-marks.ts';
 import { fetchBuildLimits, withBuilder } from './run-builder.ts';
 import type { BuilderContext, BuilderSpec } from './run-builder.ts';
@@ -11,40 +13,76 @@ import type { BuilderContext, BuilderSpec } from './run-builder.ts';
 const cleanerMemoryBytes = 256 * 1024 ** 2;
 const cleaner = { timeoutMs: 60_000, files: [], hiddenVariables: null };
 
+interface Context {
+  readonly client: ApiClient;
+  readonly terminal: Terminal;
+}
+
+type Machine = BuilderSpec['machine'];
+
 /**
  * Removes the build caches of a destroyed project. The project is gone by now, so a
  * failure is only a warning.
  */
-export async function removeBuilds(
-  { client, terminal }: { readonly client: ApiClient; readonly terminal: Terminal },
-  project: string,
-): Promise<void> {
-  const warn = (what: string) => (error: unknown) =>
-    terminal.printError(escapeControls(`warning: ${what}: ${messageOf(error)}`));
-  const machines = await findMachinesWithCache(client, project).catch((error: unknown) => {
-    warn(`what builds of ${project} have left is not removed`)(error);
+export async function removeBuilds(context: Context, project: string): Promise<void> {
+  const machines = await findMachinesWithCache(context.client, project).catch((error: unknown) => {
+    warn(context, `what builds of ${project} have left is not removed`, error);
     return [];
   });
-
-  for (const machine of machines) {
-    await runInterruptibly((signal) =>
-      emptyCache({ client, terminal, signal }, project, machine).catch(
-        warn(`${buildCacheDirectoryOf(project)} stays on ${machine.hostname}`),
-      ),
-    );
-  }
+  await emptyCaches(context, project, machines);
 }
 
+/**
+ * Removes what builds have left of a project that was never deployed. A failed build stores no
+ * output that names its machine, so this also looks where the project's next build would run.
+ * @returns the host names of the machines that had a cache
+ */
+export async function removeUndeployedBuilds(context: Context, project: string): Promise<string[]> {
+  const { client } = context;
+  const found = await Promise.all([
+    findMachinesWithCache(client, project),
+    findNextBuildMachines(client, project),
+  ]);
+  const byId = new Map(found.flat().map((machine) => [machine.id, machine]));
+  return emptyCaches(context, project, [...byId.values()]);
+}
+
+function warn({ terminal }: Context, what: string, error: unknown): void {
+  terminal.printError(escapeControls(`warning: ${what}: ${messageOf(error)}`));
+}
+
+/** @returns the host names of the machines that had a cache */
+async function emptyCaches(
+  context: Context,
+  project: string,
+  machines: readonly Machine[],
+): Promise<string[]> {
+  const emptied: string[] = [];
+  for (const machine of machines) {
+    await runInterruptibly(async (signal) => {
+      try {
+        if (await emptyCache({ ...context, signal }, project, machine))
+          emptied.push(machine.hostname);
+      } catch (error) {
+        warn(context, `${buildCacheDirectoryOf(project)} stays on ${machine.hostname}`, error);
+      }
+    });
+  }
+  return emptied;
+}
+
+/** @returns whether there was a cache */
 async function emptyCache(
   context: BuilderContext,
   project: string,
-  machine: BuilderSpec['machine'],
-): Promise<void> {
+  machine: Machine,
+): Promise<boolean> {
   const limits = await fetchBuildLimits(context.client, project);
   const memoryBytes = Math.min(cleanerMemoryBytes, limits?.memoryBytes ?? Infinity);
   const spec = { ...cleaner, project, machine, memoryBytes, limits };
   const log = (line: string): void => context.terminal.printError(line);
-  await withBuilder(context, spec, log, (channel) => channel.request('clean', []));
+  const [reply] = await withBuilder(context, spec, log, (channel) => channel.request('clean', []));
+  return reply === 'done';
 }
 
 async function findMachinesWithCache(client: ApiClient, project: string) {
@@ -53,4 +91,19 @@ async function findMachinesWithCache(client: ApiClient, project: string) {
   const hashes = new Set(stored?.trees.flatMap(hashesOf));
   if (hashes.size === 0) return [];
   return (await client.machines()).filter((machine) => hashes.has(machineMark(project, machine)));
+}
+
+async function findNextBuildMachines(client: ApiClient, project: string): Promise<Machine[]> {
+  const machines = await client.machines();
+  const limits = await fetchBuildLimits(client, project);
+  const architectures = new Set(machines.flatMap(({ architecture }) => architecture ?? []));
+  return [...architectures].flatMap((architecture) => {
+    const needs = { project, architecture, memoryBytes: null, limits };
+    try {
+      return [chooseBuildMachine(machines, needs, new Map()).machine];
+    } catch (error) {
+      if (error instanceof CommandFailedError) return [];
+      throw error;
+    }
+  });
 }

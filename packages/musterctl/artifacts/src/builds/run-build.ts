@@ -8,10 +8,19 @@ import type { LocalBundle } from '../files/local-bundle.ts';
 import { storedFileReader } from '../files/source-reader.ts';
 import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { findOlderMachine } from './older-machine.ts';
 import { keyAndMarks } from './output-marks.ts';
 import { BuildInterruptedError } from './build-interrupted.ts';
-import { readBuildVariables, requestPoolVariables } from './build-variables.ts';
+import {
+  BuildClues,
+  buildFailureText,
+  otherSystemWarning,
+  withheldVariablesNote,
+} from './build-messages.ts';
+import {
+  readBuildVariables,
+  readWithheldVariables,
+  requestPoolVariables,
+} from './build-variables.ts';
 import type { BuildVariables } from './build-variables.ts';
 import type { BuilderChannel } from './builder-channel.ts';
 import { buildInCiAdvice, chooseBuildMachine, usableMemory } from './choose-machine.ts';
@@ -42,8 +51,6 @@ export interface BuildJob {
 
 /** The number of tries to find a machine whose memory is really free. */
 const maxAttempts = 8;
-/** This only decides whether a failure gets a hint. */
-const mentionsCompiler = /gyp|\b(?:gcc|C compiler)\b|\b(?:cc|make)[:'`]|\b[gc]\+\+/;
 
 /**
  * Builds on a machine, and stores the outputs in the cluster under their keys. No unit changes.
@@ -79,11 +86,8 @@ export async function runBuild(
         escapeControls(`Built ${project} on ${place.machine.hostname} in ${took}.`),
       );
       const allowed = machines.filter(({ id }) => limits?.machines.includes(id) ?? true);
-      const older = findOlderMachine(place.machine, allowed);
-      if (older !== undefined) {
-        const warning = `warning: the output may not run on ${older.hostname}, which has the older release ${older.release}, but is cordoned or away`;
-        terminal.printError(escapeControls(warning));
-      }
+      const warning = otherSystemWarning(place.machine, allowed);
+      if (warning !== null) terminal.printError(escapeControls(warning));
       return result;
     }
     measured.set(place.machine.id, usableMemory(result));
@@ -101,9 +105,9 @@ function buildOn(
 ): Promise<Map<string, LocalBundle> | number> {
   const { client, terminal } = context;
   const { project, settings } = job;
-  let needsCompiler = false;
+  const clues = new BuildClues();
   const log = (line: string): void => {
-    needsCompiler ||= mentionsCompiler.test(line);
+    clues.read(line);
     terminal.printError(`  ${line}`);
   };
 
@@ -118,12 +122,15 @@ function buildOn(
 
     // The cache may be what went wrong, as after an install that skipped an optional package.
     if (job.rebuild) await channel.request('clean', []);
+    const note = withheldVariablesNote(await readWithheldVariables(client, project, variables));
+    if (note !== null) terminal.printError(escapeControls(note));
     terminal.printError(escapeControls(headingOf(job, spec)));
-    const [code = '', ...details] = await channel.request('build', [settings.command]);
-    if (code === 'done') return storeOutputs(context, job, spec, channel);
+    const reply = await channel.request('build', [settings.command]);
+    if (reply[0] === 'done') return storeOutputs(context, job, spec, channel);
 
     await channel.end();
-    throw new CommandFailedError(escapeControls(failureText(spec, code, details, needsCompiler)));
+    const failure = buildFailureText(spec, reply, clues, variables.passed);
+    throw new CommandFailedError(escapeControls(failure));
   });
 }
 
@@ -134,24 +141,6 @@ function headingOf(
   const passed =
     variables.passed.length === 0 ? '' : ` and the variables ${variables.passed.join(', ')}`;
   return `Building ${project} on ${machine.hostname}, with up to ${formatBytes(memoryBytes)} of memory${passed}:`;
-}
-
-function failureText(
-  { machine: { hostname }, memoryBytes, limits }: BuilderSpec,
-  code: string,
-  [status, ...missing]: readonly string[],
-  needsCompiler: boolean,
-): string {
-  if (code === 'no-disk')
-    return `${hostname} has too little disk space for the build: free some, or ${buildInCiAdvice}`;
-  if (code === 'out-of-memory' && memoryBytes === limits?.memoryBytes)
-    return `the build needs more than the project's quota of ${formatBytes(memoryBytes)} of memory: have an admin raise it with "musterctl limits set", or ${buildInCiAdvice}`;
-  if (code === 'out-of-memory')
-    return `the build needs more than ${formatBytes(memoryBytes)} of memory: raise "memory:" under "build:" in muster.yaml, or ${buildInCiAdvice}`;
-
-  const failure = `the build has failed with status ${status}`;
-  if (!needsCompiler || missing.length === 0) return failure;
-  return `${failure}. It seems to need a compiler, and ${hostname} lacks ${missing.join(', ')}: run "musterctl setup ${hostname} --install ${missing.join(',')}"`;
 }
 
 async function storeOutputs(

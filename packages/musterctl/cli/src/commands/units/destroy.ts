@@ -1,3 +1,5 @@
+import { ApiError } from '@muster/client';
+import { escapeControls } from '@muster/core';
 import { isUnitGlob } from '@muster/project-files';
 import type { Command } from 'commander';
 import { alreadyReportedError, UsageError } from '@muster/cli-base/args/errors';
@@ -6,6 +8,7 @@ import type { CommandContext } from '@muster/cli-base/connection/context';
 import { confirm, yesOption } from '@muster/cli-base/output/confirm';
 import type { ConfirmOptions } from '@muster/cli-base/output/confirm';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
+import { printData } from '@muster/cli-base/output/print-data';
 import {
   createUnitReporter,
   waitTimeoutMs,
@@ -67,9 +70,22 @@ async function destroyProject(
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
   const request = { destroy: true, ...(forgetRuns === true && { forgetRuns }) };
   const change = { project, request, locator: nullLineMapper };
-  await applyProject(context, change, { ...options, ...limit, output });
-  const { removeBuilds } = await import('@muster/artifacts/builds/remove-builds');
-  await removeBuilds({ client: context.connect(), terminal: context.terminal }, project);
+  const { removeBuilds, removeUndeployedBuilds } =
+    await import('@muster/artifacts/builds/remove-builds');
+  const { terminal } = context;
+  const cleaning = { client: context.connect(), terminal };
+  try {
+    await applyProject(context, change, { ...options, ...limit, output });
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code !== 'not-found') throw error;
+    // That there is no such project says more than an error of the search for its caches.
+    const hosts = await removeUndeployedBuilds(cleaning, project).catch(() => []);
+    if (hosts.length === 0) throw error;
+    const removed = `${project} had no units. Its build cache on ${hosts.join(', ')} is removed.`;
+    if (output === 'text') return terminal.print(escapeControls(removed));
+    return printData(terminal, output, { result: 'done', plan: null, rollout: null });
+  }
+  await removeBuilds(cleaning, project);
 }
 
 /** Returns a question if `mustAsk` is set or a sticky unit runs, and otherwise null. */
