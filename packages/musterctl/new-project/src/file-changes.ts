@@ -143,6 +143,10 @@ function changeOfScript(path: string, text: string, record: ProjectRecord): File
   if (own === null) return created(path, text);
   const [ownSum, sum] = [own, text].map((each) => scriptChecksum(each, record.template.project));
   if (ownSum === sum) return { path };
+  if (path.endsWith('/build-nextjs.sh') && mountsNextjsCache(record.template)) {
+    const note = `${path} is kept, because the web server's unit is of version 0.6.0. For the current ones, move "units" away, run "musterctl new nextjs", and repeat your edits.`;
+    return { path, note };
+  }
   if (ownSum === record.scripts[path])
     return { path, text, shown: [`~ ${path} (the current version)`] };
   if (sum === record.scripts[path]) return { path };
@@ -150,6 +154,13 @@ function changeOfScript(path: string, text: string, record: ProjectRecord): File
     path,
     note: `${path} is kept, because it is edited or old. For the current one, move it away, and run "musterctl new --update".`,
   };
+}
+
+/** Only the build script of 0.6.0 creates the mount point that its unit needs. */
+function mountsNextjsCache(template: TemplateRequest): boolean {
+  const path = `units/${template.project}-web@.service`;
+  const mounts = (text?: string | null) => /^TemporaryFileSystem=.*\.next\/cache/m.test(text ?? '');
+  return mounts(readIfPresent(path)) && !mounts(fillStackTemplate(template).units.get(path));
 }
 
 function changeOfIgnoreFile(path: string, base = '', next = ''): FileChange {

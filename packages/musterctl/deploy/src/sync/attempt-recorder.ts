@@ -112,7 +112,9 @@ export class AttemptRecorder {
     const { before } = this;
     const isKnown =
       step === 'held' ? before?.reason === 'before-undo' : before?.number !== undefined;
-    if (!isKnown || this.#hasNews()) await this.#send({ step, ...this.#wholeLog() });
+    // A report without a log keeps the stored one, which has the warnings if the commit is known.
+    const warnings = isKnown && this.#log === undefined ? [] : this.warnings;
+    if (!isKnown || this.#hasNews()) await this.#send({ step, ...this.#wholeLog(warnings) });
   }
 
   /** Records the failure of the sync, unless the commit is not to blame. */
@@ -130,10 +132,10 @@ export class AttemptRecorder {
     return this.#hasReported || this.before?.unit !== this.#run.job?.unit;
   }
 
-  #wholeLog(): { log?: string } {
-    if (this.#log === undefined && this.warnings.length === 0) return {};
-    const warnings = this.warnings.map((line) => `${line}\n`).join('');
-    return { log: `${this.#log ?? ''}${warnings}`.slice(-maxAttemptLogLength) };
+  #wholeLog(warnings: readonly string[] = []): { log?: string } {
+    if (this.#log === undefined && warnings.length === 0) return {};
+    const log = `${this.#log ?? ''}${warnings.map((line) => `${line}\n`).join('')}`;
+    return { log: log.slice(-maxAttemptLogLength) };
   }
 
   async #storedError(): Promise<string | null> {

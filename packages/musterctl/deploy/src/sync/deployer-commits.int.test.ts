@@ -98,6 +98,18 @@ test.each([
   expect(readdirSync(at('keys')).filter((name) => !isOfCache(name))).toEqual(['key']);
 });
 
+test('a commit whose units are stale gets a warning, for which no link is followed out of it', async () => {
+  const inputs = { '"web" of the Procfile': 'web: ./old' };
+  const files = { ...unit(''), '.musterctl-new.json': JSON.stringify({ inputs }) };
+  expect(await sync({ ...files, '../Procfile': 'web: ./new' })).toMatchObject({
+    status: 0,
+    err: expect.stringContaining('"web" of the Procfile has changed'),
+  });
+
+  symlinkSync(at('keys/key'), at('repo/.nvmrc'));
+  expect((await sync(files)).err).toMatch(/cannot tell whether.*leads out of the repository/);
+});
+
 test("a download has only the logins of NETRC, and reveals nothing that the commit's author does not know", async () => {
   writeFiles(at('keys'), {
     '.netrc': `machine 127.0.0.1 login root password ${canary}\n`,

@@ -4,6 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { writeFiles } from '@muster/project-files/testing';
+import { firstId, TrustedCluster } from '../../../../../api/src/testing/trusted-cluster.ts';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 
 jest.setTimeout(300_000);
@@ -35,17 +36,17 @@ function ignoreSocket(): void {
   write({ '.musterignore': `${read('.musterignore')}muster.sock\n` });
 }
 
-async function runReleased(line: string): Promise<void> {
+async function runReleased(line: string, endpoint = cli().socket): Promise<void> {
   const builder = path.join(__dirname, '../../../../../../scripts/build-release');
   const program = path.join((await exec(builder, ['8d2aef9dd'])).stdout.trim(), 'musterctl.cjs');
-  const options = { cwd: cli().dir, env: { MUSTER_ENDPOINT: cli().socket } };
+  const options = { cwd: cli().dir, env: { MUSTER_ENDPOINT: endpoint } };
   await exec(process.execPath, [program, ...line.split(' ')], options);
 }
 
 const parts = '--with postgres,redis --migrate ./up --worker ./work --check /up --cron';
 const cron = '0 3 * * * ./report';
 
-test.each(['node', 'php', 'container'])(
+test.each(['node', 'binary', 'container'])(
   'adding to %s gives the files of a new project',
   async (stack) => {
     write({ ...startScript('node a.js'), '.nvmrc': '22', Dockerfile: 'FROM debian\n' });
@@ -131,17 +132,25 @@ test('lint and plan warn of a changed application until --update has followed it
   expect(existsSync(at('units/shop-worker.service'))).toBe(false);
 });
 
-test('what 0.6.0 has written and deployed has an empty plan', async () => {
-  write(startScript('node a.js'));
-  await runReleased('new node --no-build --project shop --worker ./work');
-  ignoreSocket();
-  await runReleased('apply --yes --no-block units');
-  expect(await run('plan --exit-code units')).toMatchObject({ status: 0 });
+test('what 0.6.0 has written and deployed has an empty plan, also with a record', async () => {
+  const cluster = await TrustedCluster.open();
+  try {
+    await cluster.bundleReplicas.pick(firstId);
+    const endpoint = `unix:${cluster.first.socket}`;
+    const plan = () =>
+      cli().run('musterctl', ['plan', '--exit-code', 'units'], { MUSTER_ENDPOINT: endpoint });
+    write(startScript('node a.js'));
+    await runReleased('new node --no-build --project shop --worker ./work');
+    ignoreSocket();
+    await runReleased('apply --yes --no-block units', endpoint);
+    expect(await plan()).toMatchObject({ status: 0 });
 
-  // The record is no part of a plan.
-  await run('new --update');
-  expect(existsSync(at(record))).toBe(true);
-  expect(await run('plan --exit-code units')).toMatchObject({ status: 0 });
+    await run('new --update');
+    expect(existsSync(at(record))).toBe(true);
+    expect(await plan()).toMatchObject({ status: 0 });
+  } finally {
+    await cluster.close();
+  }
 });
 
 test.each(['node', 'nextjs', 'django'])(
@@ -158,7 +167,8 @@ test.each(['node', 'nextjs', 'django'])(
 
     expect(await run('new --with redis --worker ./mail')).toMatchObject({ status: 0, err: '' });
     for (const [name, text] of Object.entries(current))
-      if (/scripts\/(?:build|python|redis)/.test(name)) expect(read(name)).toBe(text);
+      if (/scripts\/(?:build-node|build-python|python|redis)/.test(name))
+        expect(read(name)).toBe(text);
     expect(read('units/shop-worker.service')).toMatch(/shop-redis-url/);
     expect(read('units/shop-worker-2.service')).toContain('./mail');
     const linted = await run('lint units');
