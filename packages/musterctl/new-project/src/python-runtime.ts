@@ -60,7 +60,7 @@ export function readPythonRuntime(
 
 function forUnit(command: string, build: boolean): string {
   // The units have the environment in their PATH, and none of these programs.
-  const bare = command.replace(/\b(?:uv|poetry|pipenv) run (?!-)/g, '');
+  const bare = command.replace(/\b(?:uv|poetry|pipenv)\s+run\s+(?![-\s])/g, '');
   if (build) return bare;
   // The programs of an environment that was created elsewhere name an interpreter that is missing.
   return bare
@@ -70,7 +70,7 @@ function forUnit(command: string, build: boolean): string {
 
 /** Warns of a server that the proxy and the health check could not reach. */
 function addressWarnings({ command, origin }: StartCommand): string[] {
-  const step = programsOf(command.replace(/\bpipenv run /g, '')).at(-1) ?? '';
+  const step = programsOf(command.replace(/\bpipenv\s+run\s+/g, '')).at(-1) ?? '';
   const script = /^python[\d.]* (?:-\w )*(\S+\.py)\b/.exec(step)?.[1];
   const text = `${step}\n${(script && readIfPresent(script)) ?? ''}`;
   const hasAddress = /\s(?:-b|--bind)\b/.test(step);
@@ -84,7 +84,7 @@ function addressWarnings({ command, origin }: StartCommand): string[] {
     (isLocalByDefault.test(text) && !/0\.0\.0\.0|::|HOST\b/.test(text))
   )
     faults.push('only on 127.0.0.1');
-  const namesPort = /--port[ =]\d|:\d{2,5}\b|^fastapi run/.test(step);
+  const namesPort = /--port[ =]\d|:\d{2,5}\b|^fastapi\s+run/.test(step);
   if ((namesPort || isLocalByDefault.test(text)) && !/\bPORT\b/.test(text))
     faults.push('on a fixed port');
   if (faults.length === 0) return [];

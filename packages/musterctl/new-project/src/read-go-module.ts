@@ -17,7 +17,8 @@ interface Program {
 const minorOfDebian13 = 24;
 
 /** Matches the program of each simple command, or the target of its `go run`. */
-const programWord = /(?<=(?:^|[;&|])\s*(?:(?:exec|\w+=\S*)\s+)*)(go run )?([\w./-]+)(?=[\s;&|]|$)/g;
+const programWord =
+  /(?<=(?:^|[;&|])\s*(?:(?:exec|\w+=\S*)\s+)*)(go\s+run\s+)?([\w./-]+)(?=[\s;&|]|$)/g;
 
 /** Reads the values for the template `binary` with a build. */
 export function readGoModule(choices: Choices): Application {
@@ -73,7 +74,7 @@ export function readGoModule(choices: Choices): Application {
 function findPrograms(goMod: string, sources: readonly SourceFile[]): Program[] {
   const modulePath = /^module\s+"?([\w./-]+)/m.exec(goMod)?.[1] ?? 'server';
   const folders = sources
-    .filter(({ text }) => /^package main\b/m.test(text) && /^func main\(/m.test(text))
+    .filter(({ text }) => /^package\s+main\b/m.test(text) && /^func\s+main\(/m.test(text))
     .filter(({ text }) => !/^\/\/go:build (?:ignore|tools|mage)\b/m.test(text))
     .map(({ path }) => posix.dirname(path))
     .filter((folder) => /^[\w./-]+$/.test(folder));
