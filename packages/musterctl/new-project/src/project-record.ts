@@ -94,7 +94,7 @@ export function readWatchedInputs(
   ];
   // The folder `units` need not exist yet.
   const [own, ...above] = applicationFolders('units', template.values['root']);
-  const folders = [posix.normalize(own), ...above.map(posix.normalize)] as const;
+  const folders = [posix.normalize(own), ...above.map((each) => posix.normalize(each))] as const;
   try {
     const current = readApplicationInputs(diskFileReader(['.']), folders);
     return Object.fromEntries(names.map((name) => [name, current.get(name) ?? null]));

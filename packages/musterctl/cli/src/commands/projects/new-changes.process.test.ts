@@ -166,9 +166,11 @@ test.each(['node', 'nextjs', 'django'])(
     expect((await run('lint units')).err.includes('does not get .npmrc')).toBe(stack !== 'django');
 
     expect(await run('new --with redis --worker ./mail')).toMatchObject({ status: 0, err: '' });
-    for (const [name, text] of Object.entries(current))
-      if (/scripts\/(?:build-node|build-python|python|redis)/.test(name))
-        expect(read(name)).toBe(text);
+    const scripts = Object.keys(current).filter((name) =>
+      /scripts\/.*(?:node|python|redis)/.test(name),
+    );
+    expect(scripts.length).toBeGreaterThan(1);
+    expect(scripts.map(read)).toEqual(scripts.map((name) => current[name]));
     expect(read('units/shop-worker.service')).toMatch(/shop-redis-url/);
     expect(read('units/shop-worker-2.service')).toContain('./mail');
     const linted = await run('lint units');
