@@ -1,3 +1,5 @@
 project: my-app
 units:
-  my-app-web@: 2 # the number of instances
+  # The number of instances. Each has its own cache, and a revalidation reaches only one of them.
+  # So an application that revalidates needs a shared cacheHandler before it can have more.
+  my-app-web@: 1
