@@ -17,8 +17,12 @@ const renderTimeoutMs = 30_000;
 const secondPassAfterMs = 60_000;
 const parallelRenders = 4;
 
-/** A call of revalidatePath, revalidateTag, updateTag or res.revalidate, as the bundlers write it. */
-const revalidationCall = /\.(?:revalidatePath|revalidateTag|updateTag)\)\(|\.revalidate\(/;
+/**
+ * A call of revalidatePath, revalidateTag, updateTag or res.revalidate, as the bundlers write it.
+ * Next.js has a method "revalidate" of its own, which takes more arguments.
+ */
+const revalidationCall =
+  /\.(?:revalidatePath|revalidateTag|updateTag)\)\(|\.revalidate\((?![\w$]+,[\w$.]+,)/;
 /** With this header, res.revalidate() asks the server to render a page and to store it. */
 const renderHeader = 'x-prerender-revalidate';
 
