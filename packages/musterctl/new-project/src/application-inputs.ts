@@ -88,7 +88,7 @@ export function applicationFolders(units: string, root: unknown): [string, ...st
   return isAbove ? [`${units}/..`, `${units}/${root}`] : [`${units}/..`];
 }
 
-export function changedInputs(
+function changedInputs(
   recorded: ApplicationInputs,
   current: ReadonlyMap<string, string>,
 ): string[] {

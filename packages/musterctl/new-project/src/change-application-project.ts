@@ -27,7 +27,7 @@ import { databaseNames, fillStackTemplate } from './stack-templates.ts';
 import type { TemplateRequest } from './stack-templates.ts';
 import { isInVersionRange } from './version-range.ts';
 
-export type Additions = Pick<
+type Additions = Pick<
   ApplicationRequest,
   | 'databases'
   | 'databaseVariables'
@@ -61,6 +61,7 @@ export async function addToApplicationProject(
   const after = await plan(request, true, terminal);
   const record = readRecord() ?? inferRecord(existing, before.template);
   const template = addToTemplate(record.template, before.template, after.template, additions);
+  assertHasGivenLines(record.template, template, additions);
   const warnings = await checkAddedDatabases(record.template, template, additions.force, context);
 
   // What has changed in the application is not followed here, so the warnings about it stay.
@@ -244,12 +245,13 @@ function changeFiles(
 
   const shown = changes.flatMap((change) => change.shown ?? []);
   const all = [...notes, ...changes.flatMap(({ note }) => note ?? [])];
-  return [
+  const lines = [
     ...(shown.length === 0 ? [] : [`Changed the project ${next.request.project}:`, ...shown]),
     ...(conflicts.length === 0 ? [] : ['', 'These changes are left to you:', ...conflicts]),
     ...(all.length === 0 ? [] : ['', 'Check these:', ...all.map((note) => `- ${note}`)]),
     ...(shown.length === 0 ? [] : ['', 'Deploy that with "musterctl apply units".']),
   ];
+  return lines[0] === '' ? lines.slice(1) : lines;
 }
 
 function notesOf(project: ApplicationProject, template: TemplateRequest): string[] {
@@ -272,6 +274,22 @@ function webLines(template: TemplateRequest): { own: string[]; filled: string[] 
     findPinnedPackages(own),
   );
   return { own: linesOf(own), filled: linesOf(filled) };
+}
+
+/** An option that gives the recorded value changes nothing, although the unit may have another. */
+function assertHasGivenLines(old: TemplateRequest, next: TemplateRequest, given: Additions): void {
+  const { own } = webLines(next);
+  for (const [key, option] of [
+    ['start', 'ExecStart'],
+    ['check', 'Check'],
+  ] as const) {
+    const line = `${option}=${next.values[key]}`;
+    if (given[key] === undefined || old.values[key] !== next.values[key] || own.includes(line))
+      continue;
+    throw new CommandFailedError(
+      `the web server's unit has its own ${option}=, so nothing was written: leave out --${key}, or replace that line with ${line}`,
+    );
+  }
 }
 
 function ownVariablesNotes(template: TemplateRequest): string[] {

@@ -8,7 +8,7 @@ export interface Hunk {
   readonly added: string[];
 }
 
-export interface Merge {
+interface Merge {
   readonly text: string;
   /** The hunks that are left out, because the user has changed their lines. */
   readonly conflicts: readonly Hunk[];

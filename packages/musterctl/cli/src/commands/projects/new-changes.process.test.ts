@@ -36,11 +36,11 @@ function ignoreSocket(): void {
   write({ '.musterignore': `${read('.musterignore')}muster.sock\n` });
 }
 
-async function runReleased(line: string, endpoint = cli().socket): Promise<void> {
+async function runReleased(line: string, endpoint = cli().socket): Promise<string> {
   const builder = path.join(__dirname, '../../../../../../scripts/build-release');
   const program = path.join((await exec(builder, ['8d2aef9dd'])).stdout.trim(), 'musterctl.cjs');
   const options = { cwd: cli().dir, env: { MUSTER_ENDPOINT: endpoint } };
-  await exec(process.execPath, [program, ...line.split(' ')], options);
+  return (await exec(process.execPath, [program, ...line.split(' ')], options)).stdout;
 }
 
 const parts = '--with postgres,redis --migrate ./up --worker ./work --check /up --cron';
@@ -80,6 +80,7 @@ test('edits and deletions are kept, and a conflict writes nothing', async () => 
 
   const refused = await run('new --with redis --migrate ./up --start ./serve');
   expect(refused).toMatchObject({ status: 1, err: expect.stringMatching(/\+ ExecStart=.*serve/) });
+  expect((await run('new --start', 'node a.js')).err).toContain('has its own ExecStart=');
   expect(readUnits()).toEqual(before);
 
   const { out } = await run('new --with redis --migrate ./up');
@@ -148,6 +149,25 @@ test('what 0.6.0 has written and deployed has an empty plan, also with a record'
     await run('new --update');
     expect(existsSync(at(record))).toBe(true);
     expect(await plan()).toMatchObject({ status: 0 });
+  } finally {
+    await cluster.close();
+  }
+});
+
+test('a project of 0.6.0 with a build gets the same units and the same key of the build', async () => {
+  const cluster = await TrustedCluster.open();
+  try {
+    cluster.placed.addMachine('b'.repeat(32), '127.0.0.2', { architecture: 'x86-64' });
+    await cluster.bundleReplicas.pick(firstId);
+    const endpoint = `unix:${cluster.first.socket}`;
+    write({ 'requirements.txt': 'django\n' });
+    await runReleased('new django --project shop');
+    ignoreSocket();
+    const before = await runReleased('plan -o json units', endpoint);
+    const now = await cli().run('musterctl', ['plan', '-o', 'json', 'units'], {
+      MUSTER_ENDPOINT: endpoint,
+    });
+    expect(JSON.parse(now.out).changes).toMatchObject(JSON.parse(before).changes);
   } finally {
     await cluster.close();
   }
