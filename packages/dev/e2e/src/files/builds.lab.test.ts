@@ -229,3 +229,12 @@ test('a failed first build names the withheld variables, and destroy removes its
   expect(await sh('ls -A /var/cache/private/muster-build/draft')).toBe('');
   expect(await ctl('destroy --yes --project draft')).toMatch(/no project draft.*\nstatus 1$/);
 });
+
+test('an apply that builds prints a generated deploy key', async () => {
+  await put({
+    'units/muster.yaml': settings('sh /srv/build.sh'),
+    'units/shop.service': `${unit('LoadCredential=shop-key')}GenerateSecret=shop-key {sshkey}\n`,
+    'main.txt': 'not built yet',
+  });
+  expect(await apply()).toMatch(/Built shop[^]*\nssh-ed25519 [^]*status 0$/);
+});
