@@ -1,6 +1,5 @@
 // suite: nightly
 import { execFile, spawn } from 'node:child_process';
-import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -28,7 +27,7 @@ const sources = {
   data: 'built',
 };
 let root: string;
-let server: ChildProcess | undefined;
+let stopServer: () => Promise<unknown>;
 
 async function freePort(): Promise<number> {
   const probe = createServer().listen(0, '127.0.0.1');
@@ -39,10 +38,11 @@ async function freePort(): Promise<number> {
 }
 
 beforeEach(() => {
+  stopServer = () => Promise.resolve();
   root = realpathSync(mkdtempSync(path.join(tmpdir(), 'muster-nextjs-')));
 });
 afterEach(async () => {
-  if (server?.kill('SIGKILL')) await once(server, 'exit');
+  await stopServer();
   await promisify(execFile)('chmod', ['-R', 'u+w', root]);
   rmSync(root, { recursive: true });
 });
@@ -72,7 +72,11 @@ test.each([
     cwd,
     env: { ...env, HOSTNAME: '127.0.0.1', PORT: port },
   });
-  server = started;
+  const exited = once(started, 'exit');
+  stopServer = () => {
+    started.kill('SIGKILL');
+    return exited;
+  };
   // Neither Next.js nor the script prints anything before the port is open.
   await once(started.stdout, 'data');
 
