@@ -387,7 +387,7 @@ run_install() {
       options=(--no-frozen-lockfile --config.link-workspace-packages=true)
       if [[ -n $1 ]]; then options=(--frozen-lockfile); fi
       # With its cache of side effects, pnpm would skip the scripts of dependencies.
-      NODE_ENV=development pnpm install "${options[@]}" --config.side-effects-cache=false --config.package-import-method=clone-or-copy
+      pnpm install --prod=false "${options[@]}" --config.side-effects-cache=false --config.package-import-method=clone-or-copy
       ;;
     yarn)
       if is_modern_yarn; then
