@@ -262,6 +262,33 @@ describe('[nightly] with other tools', () => {
     },
   );
 
+  test.each([
+    ['npm@11', '*', 'builds'],
+    ['yarn@1', '*', 'builds'],
+    ['yarn@4', '^1.0.0', 'builds'],
+    ['bun@1', '*', 'builds'],
+    ['pnpm@10', '*', 'refuses'],
+  ])('%s asks no registry for a sibling at "%s", and %s', async (packageManager, range, result) => {
+    const requests: unknown[] = [];
+    const server = createServer((request, response) => {
+      requests.push(request.url);
+      response.writeHead(404).end();
+    });
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
+    const files = {
+      ...workspace(range, { packageManager }),
+      '.npmrc': `@team:registry=${url}`,
+      '.yarnrc.yml': `npmScopes: { team: { npmRegistryServer: '${url}' } }\nunsafeHttpWhitelist: [127.0.0.1]`,
+    };
+    const ended = await build(files, 'build-node.sh --member apps/api').then(
+      () => 'builds',
+      (error) => (String(error).includes('Write "workspace:*"') ? 'refuses' : error),
+    );
+    server.close();
+    expect([ended, requests]).toEqual([result, []]);
+  });
+
   test('an addon compiles against the headers of the pinned Node.js', async () => {
     await build({
       'package.json': manifest({ dependencies: { addon: 'file:addon' } }),

@@ -100,7 +100,7 @@ test('[nightly] a member of a workspace is served by pnpm, with its built siblin
     'apps/api/package.json': JSON.stringify({
       name: 'api',
       scripts: { start: 'pnpm run serve', serve: 'node server.js' },
-      dependencies: { '@team/shared': '*', ms: '2.1.3' },
+      dependencies: { '@team/shared': 'workspace:*', ms: '2.1.3' },
     }),
     'apps/api/server.js': files['server.js'].replace("'first'", "require('@team/shared')"),
   });

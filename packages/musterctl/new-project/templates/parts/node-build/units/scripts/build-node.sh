@@ -196,6 +196,8 @@ function checkSiblings(manager) {
   for (const folder of ['.', ...folders]) {
     for (const [name, range] of Object.entries(dependenciesOf(folder, true))) {
       if (!siblings.has(name) || /[:/]/.test(range) || isPublished(name)) continue;
+      if (manager === 'pnpm' && lock === '')
+        fail(`pnpm would look for ${name} in the registry. Write "workspace:*" as its version in ${folder}/package.json, or commit pnpm-lock.yaml.`);
       const version = siblings.get(name);
       if (semver.satisfies(version, range) || (range === '*' && manager === 'npm')) continue;
       fail(`${folder}/package.json asks for ${name}@${range}, but the workspace has ${version ?? 'no version of it'}, so it would come from the registry. Make the two agree.`);
@@ -384,7 +386,7 @@ run_install() {
   local options
   case $manager in
     pnpm)
-      options=(--no-frozen-lockfile --config.link-workspace-packages=true)
+      options=(--no-frozen-lockfile)
       if [[ -n $1 ]]; then options=(--frozen-lockfile); fi
       # With its cache of side effects, pnpm would skip the scripts of dependencies.
       pnpm install --prod=false "${options[@]}" --config.side-effects-cache=false --config.package-import-method=clone-or-copy
