@@ -8,7 +8,7 @@ import type { ApplicationRequest } from './application-files.ts';
 import { nodeInput, procfileOthersInput } from './application-inputs.ts';
 import { planApplicationProject } from './application-project.ts';
 import type { ApplicationProject } from './application-project.ts';
-import { readWantedNode, updateNodePin } from './choose-node-pin.ts';
+import { chooseNodePin, readWantedNode, updateNodePin } from './choose-node-pin.ts';
 import { checkAddedDatabases } from './added-databases.ts';
 import { changeOfGitAttributes, planFileChanges, writeFileChanges } from './file-changes.ts';
 import { findWebUnit, inferRecord, inferRequest } from './infer-record.ts';
@@ -44,9 +44,12 @@ export function findExistingRequest(): ApplicationRequest | null {
   return existsSync('units/.') ? (readRecord()?.request ?? inferRequest()) : null;
 }
 
-/** The files keep their own pin, so this names a Node.js that needs no download. */
-function plan(request: ApplicationRequest, force: boolean, terminal: Terminal) {
-  return planApplicationProject({ ...request, node: '24', force }, terminal);
+/** The files keep their own pin, so this plans with one that needs no download, and drops its notes. */
+async function plan(request: ApplicationRequest, force: boolean, terminal: Terminal) {
+  const node = '24';
+  const project = await planApplicationProject({ ...request, node, force }, terminal);
+  if (!project.template.parts.includes('node-build')) return project;
+  return { ...project, notes: without(project.notes, (await chooseNodePin(node, terminal)).notes) };
 }
 
 /** Adds to the folder `units`, and leaves the rest as it is. Returns the lines to print. */
@@ -126,8 +129,7 @@ async function followApplication(request: ApplicationRequest, force: boolean, te
     fillStackTemplate(record.template).units,
   );
   const notes = [
-    // `updateNodePin` warns of the version that the units really get.
-    ...(isSame ? [] : planned.notes.filter((note) => /^Warning: (?!.*Node\.js)/.test(note))),
+    ...(isSame ? [] : planned.notes),
     ...(recorded === null ? otherStartNotes(template) : []),
   ];
   if (planned.template.values['sticky'] && !template.values['sticky'])

@@ -40,14 +40,13 @@ export async function writeApplicationProject(
   if (filled.ignore !== undefined && !existsSync(ignorePath)) files.set(ignorePath, filled.ignore);
   writeNewFiles(files);
 
-  const warnings = notes.filter((note) => note.startsWith('Warning:'));
-  const checks = [...linesOf(filled.notes).filter(Boolean), ...steps, ...warnings];
+  const checks = [...linesOf(filled.notes).filter(Boolean), ...steps];
   const setup = await setupNotes(context, packages);
   return [
-    ...notes.filter((note) => !warnings.includes(note)),
     `Wrote the project ${request.project} for https://${request.host}/:`,
     ...[...files.keys()].map((path) => `  ${path}`),
     '',
+    ...(notes.length === 0 ? [] : [...notes, '']),
     checks.length === 0
       ? 'Deploy it with "musterctl apply units".'
       : 'Check these, and then run "musterctl apply units":',
