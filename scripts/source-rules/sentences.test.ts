@@ -11,7 +11,13 @@ const fallback: Exceptions = {
 const otherTexts: Exceptions = {
   'project-files/disk/file-problem.ts': [1, "Node's errors"],
   'cli/commands/units/status.ts': [1, "systemctl's output"],
-  'cli-base/progress/invocation-log.ts': [1, 'the output of Node.js after a crash'],
+  'cli-base/progress/invocation-log.ts': [2, 'the output of Node.js after a crash'],
+  'cli-base/progress/log-hints.ts': [2, "the errors of users' programs"],
+  'artifacts/builds/build-messages.ts': [1, 'the output of Node.js after a crash'],
+  'new-project/detect-stack.ts': [1, "an application's start command"],
+  'new-project/frameworks.ts': [4, "an application's start command"],
+  'new-project/read-nextjs.ts': [2, "an application's start command"],
+  'new-project/start-command.ts': [1, "an application's start command"],
   'cli-base/connection/ssh-stream.ts': [
     4,
     'the error output of ssh and of the command that it runs',

@@ -32,8 +32,11 @@ export interface DetectedStack {
  * Finds the stack of the working directory. If several fit, it asks on a terminal.
  * @throws {UsageError} if none fits, or if several do and none is chosen
  */
-export async function detectStack(terminal: Terminal): Promise<DetectedStack> {
-  const found = findStacks();
+export async function detectStack(
+  hasStartOption: boolean,
+  terminal: Terminal,
+): Promise<DetectedStack> {
+  const found = findStacks(hasStartOption);
   if (found[0] === undefined) throw new UsageError(nothingFoundMessage());
   if (found.length === 1) return found[0];
 
@@ -48,17 +51,24 @@ export async function detectStack(terminal: Terminal): Promise<DetectedStack> {
   );
 }
 
-function findStacks(): DetectedStack[] {
+function findStacks(hasStartOption: boolean): DetectedStack[] {
   const programs = [
     findPython(),
     findNode(),
     byFile('binary', 'a Go module', ['go.mod'], true),
     byFile('php', 'PHP', ['index.php', 'public/index.php']),
   ].filter((each) => each !== undefined);
-  const site = byFile('static', 'a static site', ['dist/index.html', 'index.html']);
+  const python = readPythonPackages()?.file;
+  // Without these signs, only --start says that the folder has a program.
+  const others = hasStartOption
+    ? [
+        byFile('node', 'Node.js', ['package.json']),
+        byFile('python', 'Python', python ? [python] : []),
+      ]
+    : [byFile('static', 'a static site', ['dist/index.html', 'index.html'])];
   const units = { stack: 'units', what: 'unit files', evidence: 'this folder has some' };
   return [
-    ...(programs.length > 0 ? programs : [site]),
+    ...(programs.length > 0 ? programs : others),
     byFile('container', 'a container', dockerfileNames),
     readEnabledUnits() === null ? undefined : units,
   ].filter((each) => each !== undefined);
@@ -104,7 +114,9 @@ function findNode(): DetectedStack | undefined {
   // These serve only what the build has written, as the templates `nextjs` and `static` do.
   const isStock = (step: string): boolean =>
     /^(?:next start|serve|http-server|gatsby serve)\b|\.next\/standalone\/server\.js/.test(step);
-  if (stack === 'node' || !server || programsOf(server.command, manifest).every(isStock))
+  const steps = server ? programsOf(server.command, manifest) : [];
+  const hasOwnServer = stack === 'nextjs' ? !steps.some(isStock) : !steps.every(isStock);
+  if (stack === 'node' || !server || !hasOwnServer)
     return { stack, what, evidence, needsBuildOption: stack === 'static' };
   return { stack: 'node', what, evidence: `${evidence}, and ${server.origin} has its server` };
 }
@@ -119,7 +131,7 @@ export function nothingFoundMessage(): string {
   const commands = [...applications, ...subfolderCommands()];
   return [
     'this folder has no unit files, and no application that muster knows.',
-    `Add a Dockerfile, or name a stack, as in "musterctl new node": ${stackNames.join(', ')}`,
+    `Give its command with --start, add a Dockerfile, or name a stack, as in "musterctl new node": ${stackNames.join(', ')}`,
     ...(commands.length === 0 ? [] : ['For what is in the subfolders, run:']),
     ...commands.map((command) => `  ${command}`),
   ].join('\n');

@@ -18,7 +18,7 @@ import type { Workspace } from './workspace.ts';
  * @param commands - what the units run with the build's node_modules
  */
 export async function readNodeBuild(
-  { project, node, force }: Choices,
+  { project, node, force, hasPostgres }: Choices,
   commands: readonly string[],
   terminal: Terminal,
 ): Promise<Omit<Application, 'toExecLine'>> {
@@ -54,6 +54,7 @@ export async function readNodeBuild(
   const values = {
     runtime: sources.map((source) => `Files=${source}`).join('\n'),
     buildRuntime: sources.map((source) => `    - ${source}`).join('\n'),
+    buildExports: takesPlaceholderUrl(manifest, hasPostgres) ? placeholderUrl : '',
     buildScript: 'build-node.sh',
     buildOptions: [
       member && ` --member ${member}`,
@@ -66,6 +67,16 @@ export async function readNodeBuild(
   };
   const packages = needsLibatomic(nodeVersionOf(pin) ?? '') ? ['libatomic1'] : [];
   return { values, parts: ['node-build'], packages, notes, warnings };
+}
+
+const placeholderUrl =
+  'export DATABASE_URL=${DATABASE_URL:-postgres://build@database.invalid/build}; ';
+
+/** SvelteKit can write the build's variables into the server, which would then use the placeholder. */
+function takesPlaceholderUrl(manifest: PackageJson, hasPostgres: boolean): boolean {
+  const names = Object.keys({ ...manifest.dependencies, ...manifest.devDependencies });
+  const needsOne = hasPostgres || names.some((name) => /^(?:prisma$|@t3-oss\/env)/.test(name));
+  return needsOne && !names.includes('@sveltejs/kit');
 }
 
 /** Such a package needs the lock file and the other packages above it, which would not be sent. */

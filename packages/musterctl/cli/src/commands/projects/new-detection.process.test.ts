@@ -166,6 +166,31 @@ test.each([
   expect(out.includes('src/main.ts:1 listens on the fixed port 3000')).toBe(isNamed);
 });
 
+test('--start is enough to find the stack', async () => {
+  expect((await runNew(app(''), '--start=node a')).out).toContain('for the stack node');
+});
+
+test('a Next.js application keeps its stack if its start script also migrates', async () => {
+  const { out } = await runNew(app('next', { start: 'prisma migrate deploy && next start' }));
+  expect(out).toMatch(/for the stack nextjs.*--migrate/s);
+});
+
+test.each([
+  ['express', ['--with=postgres'], true],
+  ['prisma', [], true],
+  ['express', [], false],
+  ['prisma @sveltejs/kit', ['--with=postgres'], false],
+])(
+  'with %s and %j, the build gets a placeholder for DATABASE_URL: %s',
+  async (names, words, gets) => {
+    await runNew(app(names, { start: 'node a' }), ...words);
+    expect(/^ {2}command: export DATABASE_URL=.*\.invalid/m.test(read('units/muster.yaml'))).toBe(
+      gets,
+    );
+    await expectCleanLint();
+  },
+);
+
 test('if several stacks fit, they are named', async () => {
   const ended = await runNew(app('vite', {}, { ...page, Dockerfile: 'FROM nginx' }));
   expect(ended.status).toBe(2);

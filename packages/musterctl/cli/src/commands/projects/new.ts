@@ -143,7 +143,10 @@ async function write(
   if (named !== undefined) return writeApplicationProject(requestOf(named, options), context);
 
   assertNoSettings();
-  const { stack, what, evidence, needsBuildOption } = await detectStack(terminal);
+  const { stack, what, evidence, needsBuildOption } = await detectStack(
+    'start' in options,
+    terminal,
+  );
   assertOptionsFit(stack, options);
   if (stack === 'units') return writeUnits(options);
   assertNoUnitsFolder();

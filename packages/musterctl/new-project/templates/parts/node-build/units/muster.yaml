@@ -4,12 +4,15 @@ build:
   # The root of the workspace has the lock file and the other packages.
   source: {{root}}
 {{/member}}
+{{#buildExports}}
+  # The build gets a DATABASE_URL that leads nowhere, because Prisma and others need it to be set.
+{{/buildExports}}
 {{#omitDev}}
   # Remove --omit-dev if the units need the devDependencies.
-  command: bash /srv/{{buildScript}}{{buildOptions}} --omit-dev
+  command: {{buildExports}}bash /srv/{{buildScript}}{{buildOptions}} --omit-dev
 {{/omitDev}}
 {{^omitDev}}
-  command: bash /srv/{{buildScript}}{{buildOptions}}
+  command: {{buildExports}}bash /srv/{{buildScript}}{{buildOptions}}
 {{/omitDev}}
   # The build gets only these variables of "musterctl env".
   variables: [{{buildVariables}}]
