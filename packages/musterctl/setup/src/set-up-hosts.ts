@@ -365,7 +365,7 @@ function closingLines({ hosts, first }: Setup, { isReachable, isEncrypted }: Out
   const doubt = 'but visitors may not get through: see the warnings above.';
   if (first.step === 'init')
     return [
-      `${isReachable ? 'The cluster is ready.' : `The cluster runs, ${doubt}`} Next: "musterctl new STACK" and "musterctl apply units".`,
+      `${isReachable ? 'The cluster is ready.' : `The cluster runs, ${doubt}`} Next: "musterctl new" and "musterctl apply units".`,
       ...(isEncrypted ? [] : [clearText]),
     ];
   const replacements = hosts
