@@ -3,6 +3,9 @@
 // Next.js keeps revalidations in memory, so a new process would serve the pages of the build again,
 // however old they are. This script lets it render them anew first. It stores nothing, and so also
 // works on another machine and after an undo. RENDER_AT_START=all or none overrides its choice of pages.
+//
+// This relies on internals of Next.js 14 to 16. The documented way, a cacheHandler that starts empty,
+// turns listed paths into 404s (vercel/next.js#67771), and pages that only the build can render into 500s.
 import fs from 'node:fs';
 import http from 'node:http';
 import os from 'node:os';
