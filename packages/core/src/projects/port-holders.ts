@@ -29,7 +29,8 @@ export function findUndeclaredPortHolders(
   const blocks = (pruned: UnitState, name: string, hash: string): boolean => {
     const own = snapshot.states.get(name)?.get(pruned.machine);
     if (own === undefined || isServing(own)) return false;
-    const declared = portsOf(pruned.unit, pruned.hash);
+    // With specifiers, the old file gives each instance another port, which is not new either.
+    const declared = [pruned.unit, name].flatMap((unit) => portsOf(unit, pruned.hash));
     return portsOf(name, hash).some((port) => !declared.some((each) => portsConflict(each, port)));
   };
 

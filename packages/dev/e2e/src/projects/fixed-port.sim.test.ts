@@ -39,6 +39,13 @@ test('it also ends if the other one has failed with the port already', async () 
   expect(await cluster.programs()).not.toHaveProperty('web@2');
 });
 
+test('a pruned instance stays if the other one has had its port all along', async () => {
+  await cluster.apply({ units: web('v1', 2, '300%i', 'never') });
+  await cluster.apply({ units: web('v2', 1, '300%i', 'never'), prune: true });
+  await cluster.clock.advance(30_000);
+  expect(await cluster.programs()).toHaveProperty('web@2');
+});
+
 test.each([
   ['serves', 'good', '3000'],
   ['has served, and may recover', 'until-20', '3000'],
