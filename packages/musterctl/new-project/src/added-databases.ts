@@ -4,7 +4,11 @@ import { readIfPresent } from './application-files.ts';
 import { findWebUnit } from './infer-record.ts';
 import type { TemplateRequest } from './stack-templates.ts';
 
-const urlVariables = { postgres: 'DATABASE_URL', redis: 'REDIS_URL' };
+/** The variables with a database's address, which win over those that the application has had. */
+const addressVariables = {
+  postgres: ['DATABASE_URL', 'DB_HOST'],
+  redis: ['REDIS_URL', 'REDIS_HOST'],
+};
 
 /**
  * Checks that a new, empty database does not replace one that the application uses. Returns the
@@ -24,11 +28,12 @@ export async function checkAddedDatabases(
   const stored = await readVariableNames(context, old.project).catch(() => null);
 
   return added.flatMap((name) => {
-    const variable = urlVariables[name];
+    const variables = addressVariables[name];
+    const inCluster = variables.find((each) => stored?.includes(each));
+    const inUnit = variables.find((each) => new RegExp(`^[^#\\n]*\\b${each}=`, 'm').test(web));
     let reason: string | undefined;
-    if (stored?.includes(variable)) reason = `"musterctl env" has a ${variable} for ${old.project}`;
-    else if (new RegExp(`^[^#\\n]*\\b${variable}=`, 'm').test(web))
-      reason = `${path} sets ${variable}`;
+    if (inCluster !== undefined) reason = `"musterctl env" has a ${inCluster} for ${old.project}`;
+    else if (inUnit !== undefined) reason = `${path} sets ${inUnit}`;
     else if (name === 'postgres' && /^StateDirectory=/m.test(web))
       reason = `${path} has a StateDirectory=, which may hold an SQLite database`;
 
@@ -40,8 +45,24 @@ export async function checkAddedDatabases(
     }
     if (reason !== undefined) return `Warning: ${reason}. Import the data into the new database.`;
     if (stored !== null) return [];
-    return `Warning: if "musterctl env" has a ${variable} for ${old.project}, ${effect}.`;
+    return `Warning: if "musterctl env" has a ${variables.join(' or ')} for ${old.project}, ${effect}.`;
   });
+}
+
+/**
+ * The first apply generates the secret with the database's variables, and no later one changes it.
+ * @throws {CommandFailedError} if a database gets more variables, unless that is forced
+ */
+export function assertNoLateVariables(
+  old: TemplateRequest,
+  next: TemplateRequest,
+  force: boolean,
+): void {
+  const isChanged = old.values['databaseVariables'] !== next.values['databaseVariables'];
+  if (force || !isChanged || !old.databases.includes('postgres')) return;
+  throw new CommandFailedError(
+    `--db-variable does not reach a database that is deployed, because no apply changes the secret ${old.project}-db-url. Set the variable with "musterctl env set ${old.project} NAME", or add --force if the database is not deployed yet.`,
+  );
 }
 
 async function readVariableNames({ connect }: CommandContext, project: string): Promise<string[]> {

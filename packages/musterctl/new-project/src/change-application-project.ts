@@ -9,9 +9,9 @@ import { nodeInput, procfileOthersInput } from './application-inputs.ts';
 import { planApplicationProject } from './application-project.ts';
 import type { ApplicationProject } from './application-project.ts';
 import { chooseNodePin, readWantedNode, updateNodePin } from './choose-node-pin.ts';
-import { checkAddedDatabases } from './added-databases.ts';
+import { assertNoLateVariables, checkAddedDatabases } from './added-databases.ts';
 import { changeOfGitAttributes, planFileChanges, writeFileChanges } from './file-changes.ts';
-import { findWebUnit, inferRecord, inferRequest } from './infer-record.ts';
+import { findWebUnit, inferRecord, inferRequest, numberedStem } from './infer-record.ts';
 import { linesOf } from './merge-lines.ts';
 import { findPinnedPackages, nodeVersionOf, replacePin, versionNumbers } from './node-pin.ts';
 import {
@@ -24,7 +24,7 @@ import {
 import type { ProjectRecord } from './project-record.ts';
 import { setupNotes } from './setup-notes.ts';
 import { databaseNames, fillStackTemplate } from './stack-templates.ts';
-import type { TemplateRequest } from './stack-templates.ts';
+import type { TemplateRequest, TemplateValues } from './stack-templates.ts';
 import { isInVersionRange } from './version-range.ts';
 
 type Additions = Pick<
@@ -62,9 +62,12 @@ export async function addToApplicationProject(
   const request = withAdditions(existing, additions);
   const before = await plan(existing, true, terminal);
   const after = await plan(request, true, terminal);
-  const record = readRecord() ?? inferRecord(existing, before.template);
+  const recorded = readRecord();
+  const record = recorded ?? inferRecord(existing, before.template);
   const template = addToTemplate(record.template, before.template, after.template, additions);
   assertHasGivenLines(record.template, template, additions);
+  assertNotDeleted(record.template, after.template, additions);
+  assertNoLateVariables(record.template, template, additions.force);
   const warnings = await checkAddedDatabases(record.template, template, additions.force, context);
 
   // What has changed in the application is not followed here, so the warnings about it stay.
@@ -74,13 +77,14 @@ export async function addToApplicationProject(
   const notes = [
     ...without(notesOf(after, template), notesOf(before, record.template)),
     ...(hasNewCommands(record.template, template) ? ownVariablesNotes(template) : []),
+    ...(recorded === null ? [...otherStartNotes(record.template), ...otherNodeNotes()] : []),
     ...warnings,
   ];
   const next = { request, template, inputs, scripts: record.scripts };
   const lines = changeFiles(record, next, notes, additions.force);
   const packages = without(after.packages, before.packages);
   if (packages.length > 0) lines.push('', ...(await setupNotes(context, packages)));
-  return lines.length > 0 ? lines : nothingToAddLines(template);
+  return lines.length > 0 ? lines : ['The units have that already.'];
 }
 
 /** Lets the folder `units` follow the application, and moves its Node.js to the newest release. */
@@ -89,7 +93,7 @@ export async function updateApplicationProject(
   { node, force }: Pick<ApplicationRequest, 'node' | 'force'>,
   terminal: Terminal,
 ): Promise<string[]> {
-  const pinned = nodeVersionOf(findPinnedPackages(readIfPresent('units/muster.yaml') ?? ''));
+  const pinned = readPinnedNode();
   const hasRecord = existsSync(recordPath);
   const followed = await followApplication(existing, force, terminal).catch((error: unknown) => {
     // In a project of 0.6.0 this command has always moved the pin, whatever the application is like.
@@ -130,7 +134,7 @@ async function followApplication(request: ApplicationRequest, force: boolean, te
   );
   const notes = [
     ...(isSame ? [] : planned.notes),
-    ...(recorded === null ? otherStartNotes(template) : []),
+    ...(recorded === null ? [...otherStartNotes(template), ...otherNodeNotes()] : []),
   ];
   if (planned.template.values['sticky'] && !template.values['sticky'])
     notes.push(
@@ -140,6 +144,10 @@ async function followApplication(request: ApplicationRequest, force: boolean, te
   const inputs = { ...readWatchedInputs(request, template), ...oldNode };
   const lines = changeFiles(record, { ...record, template, inputs }, notes, force);
   return { lines, isNodeChanged: hasChanged(nodeInput) };
+}
+
+function readPinnedNode(): string | undefined {
+  return nodeVersionOf(findPinnedPackages(readIfPresent('units/muster.yaml') ?? ''));
 }
 
 function recordCurrentInputs(): void {
@@ -191,10 +199,15 @@ function addToTemplate(
     ...old,
     databases: after.databases,
     parts: [...old.parts, ...without(after.parts, [...before.parts, ...old.parts])],
-    values: { ...old.values, ...values, sticky: old.values['sticky'] },
+    values: keepingDevDependencies(old, { ...old.values, ...values, sticky: old.values['sticky'] }),
     workers: [...old.workers, ...without(workers, old.workers)],
     jobs: [...old.jobs, ...without(jobs, old.jobs)],
   };
+}
+
+/** Units that have had the devDependencies keep them, because an edited command may need them. */
+function keepingDevDependencies(old: TemplateRequest, values: TemplateValues): TemplateValues {
+  return old.values['omitDev'] || !values['omitDev'] ? values : { ...values, omitDev: false };
 }
 
 function followInTemplate(
@@ -209,10 +222,14 @@ function followInTemplate(
     ...(hasNewProcfile ? [] : ['migrate']),
   ];
   const values = Object.fromEntries(keys.map((key) => [key, old.values[key]]));
-  const kept = { ...planned, jobs: old.jobs, values: { ...planned.values, ...values } };
+  const kept = {
+    ...planned,
+    jobs: old.jobs,
+    values: keepingDevDependencies(old, { ...planned.values, ...values }),
+  };
   if (!hasNewProcfile) return { ...kept, workers: old.workers };
 
-  // A worker whose command is unchanged keeps its unit.
+  // A worker whose command is unchanged keeps its unit, unless one before it is removed.
   const fresh = without(planned.workers, old.workers);
   const workers = old.workers.flatMap((each) =>
     planned.workers.includes(each) ? each : (fresh.shift() ?? []),
@@ -296,9 +313,13 @@ function assertHasGivenLines(old: TemplateRequest, next: TemplateRequest, given:
 
 function ownVariablesNotes(template: TemplateRequest): string[] {
   const { own, filled } = webLines(template);
-  return without(own, filled)
-    .filter((line) => /^(?:Environment(?!=PATH=)|LoadCredential|PodmanArgs)/.test(line))
-    .map((line) => `Only the web server has this line. Copy it if the new units need it: ${line}`);
+  return without(own, filled).flatMap((line) => {
+    if (/^(?:StateDirectory|Volume)=/.test(line))
+      return `The new units do not have the web server's data, and may run on another machine: ${line}`;
+    if (/^(?:Environment(?!=PATH=)|LoadCredential|PodmanArgs)/.test(line))
+      return `Only the web server has this line. Copy it if the new units need it: ${line}`;
+    return [];
+  });
 }
 
 /** Without a record, nothing tells an edited command from one that the application has dropped. */
@@ -312,11 +333,37 @@ function otherStartNotes(template: TemplateRequest): string[] {
   return [[heading, ...shown.filter((line) => /^. \w/.test(line))].join('\n    ')];
 }
 
-function nothingToAddLines(template: TemplateRequest): string[] {
-  const deleted = [...fillStackTemplate(template).units.keys()].filter((path) => !existsSync(path));
-  if (deleted.length === 0) return ['The units have that already.'];
+/** Without a record, nothing tells a pin that was chosen from one that the application has left. */
+function otherNodeNotes(): string[] {
+  const pinned = readPinnedNode();
+  const wanted = pinned === undefined ? undefined : readWantedNode()?.range;
+  if (pinned === undefined || wanted === undefined) return [];
+  if (isInVersionRange(versionNumbers(pinned), wanted)) return [];
   return [
-    `Nothing was changed. These files were deleted, and stay so: ${deleted.join(', ')}`,
-    `To add such a part again, first delete ${recordPath}.`,
+    `The application asks for Node.js ${wanted}, but the units have had ${pinned}. "musterctl new --update --node VERSION" changes that.`,
   ];
+}
+
+/** A deleted unit stays deleted, so an option that asks for it again would have no effect. */
+function assertNotDeleted(old: TemplateRequest, after: TemplateRequest, given: Additions): void {
+  const { project } = old;
+  const stemsOf = <T>(part: string, had: readonly T[], all: readonly T[], count: number) =>
+    all
+      .slice(all.length - count)
+      .map((item) => had.findIndex((each) => isDeepStrictEqual(each, item)))
+      .filter((index) => index >= 0)
+      .map((index) => numberedStem(project, part, index));
+  const stems = [
+    ...given.databases.map((name) => `units/${project}-${name === 'postgres' ? 'db' : name}`),
+    ...(given.migrate === undefined ? [] : [`units/${project}-migrate`]),
+    ...stemsOf('worker', old.workers, after.workers, given.workers.length),
+    ...stemsOf('job', old.jobs, after.jobs, given.cronLines.length),
+  ];
+  const deleted = [...fillStackTemplate(old).units.keys()].filter(
+    (path) => stems.includes(path.replace(/\.\w+$/, '')) && !existsSync(path),
+  );
+  if (deleted.length === 0) return;
+  throw new CommandFailedError(
+    `you have deleted ${deleted.join(' and ')}, so nothing was written. To add that again, first delete the part's other files and ${recordPath}.`,
+  );
 }

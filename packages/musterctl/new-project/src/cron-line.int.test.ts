@@ -31,6 +31,10 @@ test('the command is kept as it is', () => {
   expect(parseCronLine(' @daily  echo  "a * b" ').command).toBe('echo  "a * b"');
 });
 
+test('a percent sign may have the backslash that a crontab needs', () => {
+  expect(parseCronLine('@daily date "+\\%F %T"').command).toBe('date "+%F %T"');
+});
+
 test.each([
   ['node report.js', 'needs a schedule and a command'],
   ['0 3 * * *', 'needs a schedule and a command'],

@@ -63,7 +63,7 @@ export function parseCronLine(line: string): ScheduledJob {
   const calendars = isEither
     ? [`*-${month}-${day} ${time}`, `${weekday}*-${month}-* ${time}`]
     : [`${weekday}*-${month}-${day} ${time}`];
-  return { calendars, command };
+  return { calendars, command: command.replaceAll('\\%', '%') };
 }
 
 function parseField(text: string, { name, min, max, words = [] }: Field): number[] {

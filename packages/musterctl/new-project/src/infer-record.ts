@@ -68,7 +68,8 @@ export function inferRequest(): ApplicationRequest | null {
  */
 export function inferRecord(request: ApplicationRequest, planned: TemplateRequest): ProjectRecord {
   const { project, stack } = request;
-  const hasSource = /^\s+source:/m.test(readIfPresent('units/muster.yaml') ?? '');
+  const settings = readIfPresent('units/muster.yaml') ?? '';
+  const hasSource = /^\s+source:/m.test(settings);
   if (planned.values['root'] !== '..' && !hasSource) {
     throw new CommandFailedError(
       'this is a member of a workspace, but its units build it alone: move "units" away, and run "musterctl new" again',
@@ -76,6 +77,7 @@ export function inferRecord(request: ApplicationRequest, planned: TemplateReques
   }
   const values = {
     ...planned.values,
+    omitDev: planned.values['omitDev'] && settings.includes('--omit-dev'),
     migrate: execLinesOf(project, 'migrate')[0],
     sticky: stack !== 'php' && existsSync(`units/${project}-web.service`),
   };
@@ -92,7 +94,7 @@ export function inferRecord(request: ApplicationRequest, planned: TemplateReques
   return { request, template, inputs, scripts: Object.fromEntries(scripts) };
 }
 
-function numberedStem(project: string, part: string, index: number): string {
+export function numberedStem(project: string, part: string, index: number): string {
   return `units/${project}-${part}${index === 0 ? '' : `-${index + 1}`}`;
 }
 

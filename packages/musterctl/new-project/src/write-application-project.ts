@@ -58,7 +58,7 @@ export async function writeApplicationProject(
 export function assertNoUnitsFolder(): void {
   if (lstatSync('units', { throwIfNoEntry: false }) === undefined) return;
   throw new CommandFailedError(
-    '"units" exists already, and nothing was written. If "new" has written it, add to it with options such as --worker, or let it follow the application with --update. Otherwise move it away.',
+    '"units" exists already, and nothing was written. If "new" has written it, add to it with options such as --worker, or let it follow the application with --update, which also takes --node. Otherwise move it away.',
   );
 }
 

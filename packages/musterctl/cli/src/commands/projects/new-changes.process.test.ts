@@ -109,6 +109,74 @@ test('a new database does not replace one that is in use, unless that is forced'
   expect((await run('new --with redis')).err).toContain('has a REDIS_URL');
 });
 
+test('a database that the application finds by its host is in use too', async () => {
+  write({ ...startScript('node a.js'), variables: 'DB_HOST=elsewhere\n' });
+  await run('new node --project blog');
+  await run('env import blog variables');
+  expect(await run('new --with postgres')).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('has a DB_HOST'),
+  });
+
+  edit('units/blog-web@.service', 'Restart=', 'Environment=REDIS_HOST=elsewhere\nRestart=');
+  expect((await run('new --with redis')).err).toContain('sets REDIS_HOST');
+});
+
+test('--db-variable is refused for an existing database, whose secret would not get it', async () => {
+  write(startScript('node a.js'));
+  await run('new node --project shop');
+  const first = 'new --with postgres --db-variable A={host}';
+  expect(await run(first)).toMatchObject({ status: 0 });
+  expect(await run(first)).toMatchObject({ status: 0 });
+  expect(await run('new --db-variable B={port}')).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('shop-db-url'),
+  });
+  await run('new --db-variable B={port} --force');
+  expect(read('units/shop-db.service')).toMatch(/ A=\{host\}$.* B=\{port\}$/ms);
+});
+
+test('asking for a part whose unit was deleted fails, until the record is deleted too', async () => {
+  write(startScript('node a.js'));
+  await run('new node --project shop --migrate ./up --worker ./work');
+  for (const part of ['migrate', 'worker']) rmSync(at(`units/shop-${part}.service`));
+  const before = readUnits();
+
+  for (const line of ['new --migrate ./other', 'new --worker ./work --check /up'])
+    expect(await run(line)).toMatchObject({ status: 1, err: expect.stringContaining('deleted') });
+  expect(readUnits()).toEqual(before);
+
+  rmSync(at(record));
+  expect(await run('new --migrate ./other')).toMatchObject({ status: 0 });
+  expect(read('units/shop-migrate.service')).toContain('./other');
+});
+
+test('no change takes the devDependencies away, which edited units may need', async () => {
+  write(startScript('tsx a.ts'));
+  await run('new node --project shop');
+  const manifest = { scripts: { start: 'node a.js' }, devDependencies: { tsx: '4' } };
+  write({ 'package.json': JSON.stringify(manifest) });
+  await run('new --update --node 24');
+  expect(read(web)).toContain('node a.js');
+  expect(read('units/muster.yaml')).not.toContain('--omit-dev');
+
+  rmSync(at(record));
+  expect(await run('new --with postgres --project shop --force')).toMatchObject({
+    out: expect.not.stringContaining('left to you'),
+  });
+});
+
+test('the first change of a folder without a record says what has gone stale before', async () => {
+  write(startScript('node a.js'));
+  await run('new node --project shop');
+  rmSync(at(record));
+  write({ ...startScript('node b.js'), '.nvmrc': '22' });
+
+  const { out } = await run('new --worker ./work');
+  expect(out).toContain('+ ExecStart=/srv/shop-node/bin/node b.js');
+  expect(out).toContain('asks for Node.js 22');
+});
+
 test('lint and plan warn of a changed application until --update has followed it', async () => {
   write(startScript('node a.js'));
   await run('new node --no-build --project shop');
