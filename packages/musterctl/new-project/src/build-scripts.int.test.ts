@@ -176,6 +176,22 @@ test('a member is built after its sibling, which never comes from the registry',
   await expect(build(workspace('^2.0.0'))).rejects.toThrow('the workspace has 1.0.0');
 });
 
+test("pnpm's lock file may link a sibling whose range says otherwise", async () => {
+  const files = {
+    'package.json': manifest({ packageManager: 'pnpm@10.14.0' }),
+    'pnpm-workspace.yaml': "packages: [api, shared]\noverrides: { '@team/shared': 'workspace:*' }",
+    'shared/package.json': manifest({ name: '@team/shared', version: '1.0.0' }),
+    'api/package.json': manifest({ name: 'api', dependencies: { '@team/shared': 'latest' } }),
+  };
+  await lock(files, 'npx --yes pnpm@10.14.0 install');
+  await build();
+  expect(realpathSync(at('work/api/node_modules/@team/shared'))).toBe(at('work/shared'));
+
+  const withoutOverride = { 'pnpm-workspace.yaml': 'packages: [api, shared]' };
+  const stdout = expect.stringContaining('ERR_PNPM_LOCKFILE_CONFIG_MISMATCH');
+  await expect(build(withoutOverride)).rejects.toMatchObject({ stdout });
+});
+
 test.each([
   [{ 'deno.lock': '{}' }, 'cannot read deno.lock'],
   [{ 'package-lock.json': '{\n  "lockfileVersion": 9\n}' }, 'does not know the lockfileVersion'],

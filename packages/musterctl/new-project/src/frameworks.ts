@@ -13,6 +13,8 @@ export interface Framework {
   readonly start?: string;
   /** Variables that this command needs, as in `Environment=`. */
   readonly environment?: string;
+  /** A variable, as `NAME=VALUE`, that makes the build write what `start` runs. */
+  readonly buildVariable?: string;
   /** The prefixes of the variables that the build writes into the pages. */
   readonly publicPrefixes?: readonly string[];
   /** For a static site, the folder that the build writes. */
@@ -31,6 +33,7 @@ export interface Framework {
 
 const next = { packages: ['next'], publicPrefixes: ['NEXT_PUBLIC_'] };
 const nuxt = { name: 'Nuxt', packages: ['nuxt'], publicPrefixes: ['NUXT_PUBLIC_'] };
+const nitroServer = 'node .output/server/index.mjs';
 const svelteKit = { name: 'SvelteKit', publicPrefixes: ['PUBLIC_'] };
 const astro = { name: 'Astro', publicPrefixes: ['PUBLIC_'] };
 
@@ -71,7 +74,15 @@ export const frameworks: readonly Framework[] = [
     start: 'nuxt start',
     environment: 'HOST=0.0.0.0',
   },
-  { ...nuxt, stack: 'node', start: 'node .output/server/index.mjs' },
+  {
+    ...nuxt,
+    stack: 'node',
+    file: 'nuxt.config.*',
+    setting: /\bpreset:\s*['"](?:node|bun)[\w-]*['"]/,
+    start: nitroServer,
+  },
+  // A .nuxtrc, also that of a workspace, or a layer can name the preset of another host.
+  { ...nuxt, stack: 'node', start: nitroServer, buildVariable: 'NITRO_PRESET=node-server' },
   {
     ...svelteKit,
     stack: 'node',
@@ -140,7 +151,7 @@ export const frameworks: readonly Framework[] = [
     packages: ['@remix-run/serve'],
     start: 'remix-serve build/server/index.js',
   },
-  { name: 'Nitro', stack: 'node', packages: ['nitro'], start: 'node .output/server/index.mjs' },
+  { name: 'Nitro', stack: 'node', packages: ['nitro'], start: nitroServer },
   {
     name: 'TanStack Start',
     stack: 'node',

@@ -18,7 +18,7 @@ import type { Workspace } from './workspace.ts';
  * @param commands - what the units run with the build's node_modules
  */
 export async function readNodeBuild(
-  { project, node, force, hasPostgres }: Choices,
+  { stack, project, node, force, hasPostgres }: Choices,
   commands: readonly string[],
   terminal: Terminal,
 ): Promise<Omit<Application, 'toExecLine'>> {
@@ -49,12 +49,16 @@ export async function readNodeBuild(
       `.env.production is not sent, so the build would lack its values. Run: musterctl env import ${project} .env.production`,
     );
 
-  const prefixes = ['NPM_', 'VITE_', ...(findNodeFramework()?.publicPrefixes ?? [])];
+  const { publicPrefixes = [], buildVariable } = findNodeFramework() ?? {};
+  const prefixes = ['NPM_', 'VITE_', ...publicPrefixes];
+  const hasPlaceholderUrl = takesPlaceholderUrl(manifest, hasPostgres);
+  const exported = [hasPlaceholderUrl && placeholderUrl, stack === 'node' && buildVariable];
   const sources = pinnedFileSources(pin, project);
   const values = {
     runtime: sources.map((source) => `Files=${source}`).join('\n'),
     buildRuntime: sources.map((source) => `    - ${source}`).join('\n'),
-    buildExports: takesPlaceholderUrl(manifest, hasPostgres) ? placeholderUrl : '',
+    hasPlaceholderUrl,
+    buildExports: exported.map((each) => (each ? `export ${each}; ` : '')).join(''),
     buildScript: 'build-node.sh',
     buildOptions: [
       member && ` --member ${member}`,
@@ -69,8 +73,7 @@ export async function readNodeBuild(
   return { values, parts: ['node-build'], packages, notes, warnings };
 }
 
-const placeholderUrl =
-  'export DATABASE_URL=${DATABASE_URL:-postgres://build@database.invalid/build}; ';
+const placeholderUrl = 'DATABASE_URL=${DATABASE_URL:-postgres://build@database.invalid/build}';
 
 /** SvelteKit can write the build's variables into the server, which would then use the placeholder. */
 function takesPlaceholderUrl(manifest: PackageJson, hasPostgres: boolean): boolean {

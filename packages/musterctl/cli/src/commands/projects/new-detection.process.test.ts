@@ -118,6 +118,17 @@ test("the build gets the framework's public variables", async () => {
 });
 
 test.each([
+  [{ '.nuxtrc': 'nitro.preset=vercel' }, true],
+  [{ 'nuxt.config.ts': "nitro: { preset: 'node-cluster' }" }, false],
+])('with %j, the build of Nuxt gets the preset for Node.js: %s', async (files, gets) => {
+  await runNew(app('nuxt', {}, files));
+  expect(read('units/muster.yaml').includes('export NITRO_PRESET=node-server; ')).toBe(gets);
+  expect(read('units/muster.yaml')).not.toContain('DATABASE_URL');
+  expect(startOf()).toBe(nitro);
+  await expectCleanLint();
+});
+
+test.each([
   [app('', { start: 'cross-env A=1 nodemon a.js' }), [], /development server.*--start.*--force/],
   [app('@sveltejs/kit @sveltejs/adapter-vercel'), [], /another host.*adapter-node/],
   [app('astro', {}, { 'astro.config.mjs': 'adapter: vercel()' }), [], /astro add node/],

@@ -4,9 +4,9 @@ build:
   # The root of the workspace has the lock file and the other packages.
   source: {{root}}
 {{/member}}
-{{#buildExports}}
+{{#hasPlaceholderUrl}}
   # The build gets a DATABASE_URL that leads nowhere, because Prisma and others need it to be set.
-{{/buildExports}}
+{{/hasPlaceholderUrl}}
 {{#omitDev}}
   # Remove --omit-dev if the units need the devDependencies.
   command: {{buildExports}}bash /srv/{{buildScript}}{{buildOptions}} --omit-dev

@@ -188,6 +188,8 @@ function chooseVersion(name, member) {
 // A stranger may own the name there.
 function checkSiblings(manager) {
   const lock = read(lockFileOf(manager));
+  // With a lock file, pnpm resolves nothing, and an override may have replaced the range.
+  if (manager === 'pnpm' && lock !== '') return;
   const folders = members();
   const siblings = new Map(folders.map(manifestOf).map((each) => [each.name, each.version]));
   // A lock file may say that the published package is meant.
@@ -196,7 +198,7 @@ function checkSiblings(manager) {
   for (const folder of ['.', ...folders]) {
     for (const [name, range] of Object.entries(dependenciesOf(folder, true))) {
       if (!siblings.has(name) || /[:/]/.test(range) || isPublished(name)) continue;
-      if (manager === 'pnpm' && lock === '')
+      if (manager === 'pnpm')
         fail(`pnpm would look for ${name} in the registry. Write "workspace:*" as its version in ${folder}/package.json, or commit pnpm-lock.yaml.`);
       const version = siblings.get(name);
       if (semver.satisfies(version, range) || (range === '*' && manager === 'npm')) continue;
