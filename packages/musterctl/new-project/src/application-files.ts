@@ -68,6 +68,9 @@ export function startNote({ command, origin }: StartCommand): string {
   return `The web server runs "${command}", from ${origin}.`;
 }
 
+export const checkNote =
+  'The health check asks for /. If that redirects or is missing, pass --check PATH.';
+
 export interface PackageJson {
   readonly name?: unknown;
   readonly scripts?: Readonly<Record<string, unknown>>;

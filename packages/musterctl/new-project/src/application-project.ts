@@ -50,9 +50,16 @@ export async function planApplicationProject(
   const warnings = new Set(application.warnings.map((warning) => `Warning: ${warning}`));
   return {
     template: { stack, project, host, databases, parts: application.parts, values, workers, jobs },
-    notes: [...application.notes, ...notes, ...warnings],
+    notes: [...application.notes, ...notes, ...exampleNotes(project), ...warnings],
     packages: [...application.packages, ...databases.map((name) => databasePackages[name])],
   };
+}
+
+/** A fresh clone has no .env, so only its example shows that the program needs variables. */
+function exampleNotes(project: string): string[] {
+  const example = ['.env.example', '.env.template', '.env.sample'].find((name) => existsSync(name));
+  if (example === undefined || existsSync('.env')) return [];
+  return [`${example} lists variables. Set the needed ones: musterctl env set ${project} NAME`];
 }
 
 /** The options replace the Procfile's `release`, and add to its workers. */

@@ -17,6 +17,8 @@ export interface Framework {
   readonly buildVariable?: string;
   /** The prefixes of the variables that the build writes into the pages. */
   readonly publicPrefixes?: readonly string[];
+  /** Whether its applications often have no page at `/`. */
+  readonly isForApis?: boolean;
   /** For a static site, the folder that the build writes. */
   readonly output?: string;
   /** For a single-page application, the page in `output` that answers unknown paths. */
@@ -158,7 +160,13 @@ export const frameworks: readonly Framework[] = [
     packages: ['@tanstack/react-start'],
     obstacle: 'it has no server for Node.js. Add the package nitro, and its plugin for Vite',
   },
-  { name: 'Nest', stack: 'node', packages: ['@nestjs/core'], start: 'node dist/main' },
+  {
+    name: 'Nest',
+    stack: 'node',
+    packages: ['@nestjs/core'],
+    start: 'node dist/main',
+    isForApis: true,
+  },
   {
     name: 'Angular',
     stack: 'node',

@@ -1,15 +1,23 @@
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { fillAngularPaths } from './angular-paths.ts';
-import { execLine, otherCommands, readPackageJson, startNote } from './application-files.ts';
+import {
+  checkNote,
+  execLine,
+  otherCommands,
+  readPackageJson,
+  startNote,
+} from './application-files.ts';
 import type { Application, Choices, PackageJson } from './application-files.ts';
 import { readWantedNode } from './choose-node-pin.ts';
 import { findNodeFramework } from './find-framework.ts';
 import { findFixedPort } from './fixed-port.ts';
 import { readNodeBuild } from './read-node-build.ts';
-import { chooseStartCommand, mainFileCommand } from './start-command.ts';
+import { chooseStartCommand, mainFileCommand, programsOf } from './start-command.ts';
 import { isInVersionRange } from './version-range.ts';
 
 const nodeOfDebian13 = [20, 19, 2];
+const runsEachMember =
+  /^(?:npm|pnpm|yarn)\b.* (?:--parallel|--recursive|-r|--workspaces|-ws|workspaces)(?: |$)/;
 
 /** Reads the values for the template `node`. */
 export async function readNodeApplication(
@@ -33,6 +41,14 @@ export async function readNodeApplication(
         ? 'The machines run "scripts.build" once, but not "scripts.prestart".'
         : 'The machines do not run "scripts.prestart": build here before each apply.',
     );
+  if (programsOf(start, manifest).some((step) => runsEachMember.test(step)))
+    warnings.push(
+      `"${start}" can start several packages, but a unit has one $PORT. To deploy each by itself, run "musterctl new" in its folder instead.`,
+    );
+
+  const notes = [...(found ? [startNote({ ...found, command: start })] : []), ...runtime.notes];
+  const mayBeApi = framework === undefined || framework.isForApis;
+  if (mayBeApi && choices.check === undefined) notes.push(checkNote);
 
   return {
     ...runtime,
@@ -41,7 +57,7 @@ export async function readNodeApplication(
       start: runtime.toExecLine(start),
       frameworkEnvironment: framework?.environment,
     },
-    notes: [...(found ? [startNote({ ...found, command: start })] : []), ...runtime.notes],
+    notes,
     warnings,
   };
 }

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { posix } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
-import { startNote } from './application-files.ts';
+import { checkNote, startNote } from './application-files.ts';
 import type { Application, Choices } from './application-files.ts';
 import { findPythonFramework } from './find-framework.ts';
 import type { FoundFramework } from './find-framework.ts';
@@ -41,8 +41,7 @@ export function readPython(choices: Choices): Application {
   const warnings = [...runtime.warnings, ...data.warnings];
   if (chosen === undefined)
     warnings.push(`Nothing says what to run. Set ExecStart= in the web server's unit.`);
-  if (check === undefined)
-    notes.push('The health check asks for /. If that redirects or is missing, pass --check PATH.');
+  if (check === undefined) notes.push(checkNote);
   if (sources.some(({ text }) => /(?:environ|getenv).{1,8}SECRET_KEY/.test(text)))
     notes.push(
       `The program reads SECRET_KEY. Set it: musterctl env set ${choices.project} SECRET_KEY`,

@@ -177,6 +177,30 @@ test.each([
   expect(out.includes('src/main.ts:1 listens on the fixed port 3000')).toBe(isNamed);
 });
 
+test.each([
+  [app('express', { start: 'node a' }), [], true],
+  [app('@nestjs/core'), [], true],
+  [app('express', { start: 'node a' }), ['--check=/up'], false],
+  [app('nuxt'), [], false],
+])('a server that may have no page at / is told of --check (%#)', async (files, words, isTold) => {
+  expect((await runNew(files, ...words)).out.includes('pass --check PATH')).toBe(isTold);
+});
+
+test.each([
+  ['pnpm --parallel --filter=@* start', true],
+  ['npm start --workspaces', true],
+  ['pnpm --filter api start', false],
+  ['node -r dotenv/config a.js', false],
+])('"%s" is named as starting several packages: %s', async (start, isNamed) => {
+  const { out } = await runNew(app('', { start }));
+  expect(out.includes('can start several packages')).toBe(isNamed);
+});
+
+test('an example of .env is named', async () => {
+  const { out } = await runNew(app('', { start: 'node a' }, { '.env.template': 'KEY=' }));
+  expect(out).toMatch(/\.env\.template .*musterctl env set shop NAME/);
+});
+
 test('--start is enough to find the stack', async () => {
   expect((await runNew(app(''), '--start=node a')).out).toContain('for the stack node');
 });
