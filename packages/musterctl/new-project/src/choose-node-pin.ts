@@ -116,7 +116,7 @@ export async function chooseNodePin(
 
   const version = nodeVersionOf(pin) ?? '';
   const why = origin === undefined ? 'the default' : `as ${origin} asks`;
-  const note = `The units bring Node.js ${version}, ${why}. OS updates do not patch it, but "musterctl new node --update" does.`;
+  const note = `The project brings Node.js ${version}, ${why}. OS updates do not patch it, but "musterctl new node --update" does.`;
   return { pin, notes: [note, ...versionWarnings(version)] };
 }
 

@@ -210,8 +210,12 @@ function add(
   const given = { ...options, stack };
   for (const key of ['stack', 'project', 'host', 'build'] as const) {
     if (given[key] === undefined || given[key] === existing[key]) continue;
+    const has =
+      key === 'build'
+        ? `${existing.build ? 'with' : 'without'} a build`
+        : `with another ${key} (${existing[key]})`;
     throw new CommandFailedError(
-      `"units" exists already, with another ${key} (${existing[key]}), and nothing was written: leave that out to add to it, or move it away`,
+      `"units" exists already, ${has}, and nothing was written: leave that out to add to it, or move it away`,
     );
   }
   if (options.node !== undefined && options.node !== existing.node)
