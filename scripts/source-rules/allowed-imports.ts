@@ -30,13 +30,13 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   protocol: { packages: core, libraries: '@sinclair/typebox' },
   trust: { packages: `${core} protocol`, libraries: '@peculiar/x509 reflect-metadata' },
   client: { packages: `${core} protocol trust` },
-  files: { packages: core },
+  files: { packages: core, libraries: 'ignore tar/*' },
   'cluster-backup': { packages: `${core} files`, libraries: 'age-encryption tar/header' },
   data: { packages: `${core} agent client protocol systemd` },
 
   // The rest of musterd. Only daemon imports api: the other packages call control directly.
   control: {
-    packages: `${core} client data protocol protocol/schemas/* trust`,
+    packages: `${core} client data files files/* protocol protocol/schemas/* trust`,
     libraries: '@sinclair/typebox @sinclair/typebox/*',
   },
   api: {
@@ -80,15 +80,15 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
     libraries: 'commander yaml',
   },
   artifacts: {
-    packages: `${core} cli-base/* client files project-files protocol`,
-    libraries: 'commander diff ignore tar/*',
+    packages: `${core} cli-base/* client files files/* project-files protocol`,
+    libraries: 'commander diff',
   },
   'new-project': {
-    packages: `${core} artifacts/* cli-base/* project-files`,
+    packages: `${core} artifacts/* cli-base/* files/* project-files`,
     libraries: 'diff',
   },
   deploy: {
-    packages: `${core} artifacts/* cli-base/* client new-project/* project-files
+    packages: `${core} artifacts/* cli-base/* client files/* new-project/* project-files
       project-files/read-compose protocol`,
     libraries: 'commander ignore',
   },

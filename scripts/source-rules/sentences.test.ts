@@ -9,7 +9,7 @@ const fallback: Exceptions = {
 
 /** The text is not one of muster's sentences, and no code comes with it. */
 const otherTexts: Exceptions = {
-  'project-files/disk/file-problem.ts': [1, "Node's errors"],
+  'core/runtime/file-problem.ts': [1, "Node's errors"],
   'cli/commands/units/status.ts': [1, "systemctl's output"],
   'cli-base/progress/invocation-log.ts': [2, 'the output of Node.js after a crash'],
   'cli-base/progress/log-hints.ts': [2, "the errors of users' programs"],

@@ -31,6 +31,7 @@ export {
   tryOrNull,
   UnitFileSyntaxError,
 } from './runtime/errors.ts';
+export { describeFsError } from './runtime/file-problem.ts';
 export { getOrCreate } from './runtime/get-or-create.ts';
 export { groupBy } from './runtime/group-by.ts';
 export { Listeners } from './runtime/listeners.ts';

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { escapeControls, messageOf, tryOrNull } from '@muster/core';
 import type { FileSystemReader } from '@muster/project-files';
-import { hasNpmToken } from '@muster/artifacts/files/content-checks';
+import { hasNpmToken } from '@muster/files/sources/content-checks';
 
 /** The file in `units` that says what `new` has made the units from. */
 export const recordFileName = '.musterctl-new.json';

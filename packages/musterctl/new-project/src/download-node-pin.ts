@@ -3,7 +3,7 @@ import { tryOrNull } from '@muster/core';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { download } from '@muster/artifacts/files/download';
 import { FileSourceError } from '@muster/artifacts/files/local-bundle';
-import { SpoolFile } from '@muster/artifacts/files/spool';
+import { SpoolFile } from '@muster/files/sources/spool';
 import { TransferProgress } from '@muster/artifacts/files/transfer-progress';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { knownNpmFor, nodePackages, npmRegistry, tarballUrl, versionNumbers } from './node-pin.ts';

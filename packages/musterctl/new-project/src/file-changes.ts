@@ -11,7 +11,7 @@ import {
 import { basename, dirname, join } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { describeFsError } from '@muster/project-files';
-import { hasNpmToken } from '@muster/artifacts/files/content-checks';
+import { hasNpmToken } from '@muster/files/sources/content-checks';
 import { readIfPresent } from './application-files.ts';
 import { hunksBetween, linesOf, mergeLines } from './merge-lines.ts';
 import type { Hunk } from './merge-lines.ts';

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { posix } from 'node:path';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { hasNpmToken } from '@muster/artifacts/files/content-checks';
+import { hasNpmToken } from '@muster/files/sources/content-checks';
 import { readIfPresent, readPackageJson } from './application-files.ts';
 import type { Application, Choices, PackageJson } from './application-files.ts';
 import { chooseNodePin } from './choose-node-pin.ts';

@@ -3,12 +3,16 @@ import { join, posix, relative, resolve, sep } from 'node:path';
 import { tryOrNull } from '@muster/core';
 import { findRepositoryRoot, listIgnoredByGit, musterYamlFileName } from '@muster/project-files';
 import type { BuildSettings } from '@muster/project-files';
-import { hasNpmToken, maxSecretScanBytes } from '../files/content-checks.ts';
-import { parseIgnoreRules } from '../files/ignore-rules.ts';
-import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from '../files/listing.ts';
+import { hasNpmToken, maxSecretScanBytes } from '@muster/files/sources/content-checks';
+import { parseIgnoreRules } from '@muster/files/sources/ignore-rules';
+import type {
+  FileSourceEntry,
+  FileSourceListing,
+  FileSourceLocator,
+} from '@muster/files/sources/listing';
 import { displayPath, FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
-import { manifestOf, readBundle } from '../files/read-bundle.ts';
+import { manifestOf, readBundle } from '@muster/files/sources/read-bundle';
 
 type PathTest = (path: string, isFolder: boolean) => boolean;
 

@@ -2,9 +2,9 @@ import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
 import { pathBelow } from '@muster/core/files';
 import type { Manifest, ManifestEntry } from '@muster/core/files';
-import { isUtf8Name } from '../files/listing.ts';
+import { isUtf8Name } from '@muster/files/sources/listing';
 import { displayPath, FileSourceError } from '../files/local-bundle.ts';
-import { manifestOf } from '../files/read-bundle.ts';
+import { manifestOf } from '@muster/files/sources/read-bundle';
 import type { BuilderChannel } from './builder-channel.ts';
 
 /** A file or folder of a build's result that a `Files=` line names. */

@@ -8,9 +8,9 @@ import {
   musterYamlFileName,
 } from '@muster/project-files';
 import type { ScannedEntry, ScannedFiles } from '../environments/environment-problems.ts';
-import { isEnvFile } from '../files/content-checks.ts';
+import { isEnvFile } from '@muster/files/sources/content-checks';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
-import { isFinderMetadata } from '../files/ignore-rules.ts';
+import { isFinderMetadata } from '@muster/files/sources/ignore-rules';
 import { FileSourceError } from '../files/local-bundle.ts';
 import { parseDockerignore } from './dockerignore.ts';
 

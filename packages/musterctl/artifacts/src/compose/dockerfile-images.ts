@@ -24,7 +24,7 @@ import { findImageContextProblems } from '../environments/environment-problems.t
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
 import { FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
-import { readBundle } from '../files/read-bundle.ts';
+import { readBundle } from '@muster/files/sources/read-bundle';
 import { FileSourceReader } from '../files/source-reader.ts';
 import { TransferProgress } from '../files/transfer-progress.ts';
 import { findDockerfile, hashBuildContext, keptOutOfGit } from './build-context.ts';

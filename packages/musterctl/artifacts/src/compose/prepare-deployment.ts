@@ -17,7 +17,7 @@ import type {
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
-import type { FileSourceLocator } from '../files/listing.ts';
+import type { FileSourceLocator } from '@muster/files/sources/listing';
 import { confirm } from '@muster/cli-base/output/confirm';
 import { buildImages } from './build-images.ts';
 import { UnitImages } from './unit-images.ts';

@@ -17,7 +17,7 @@ import {
   optionKey,
   unitListOption,
 } from '@muster/project-files';
-import { isInLibrary } from '../files/content-checks.ts';
+import { isInLibrary } from '@muster/files/sources/content-checks';
 import type { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { displayPath } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';

@@ -6,7 +6,7 @@ import { selectedFiles, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
 import { inflate, gzipFileStream } from '@muster/files';
 import { notIgnoredByGit } from '@muster/project-files';
-import { mayHoldSecret } from '../files/content-checks.ts';
+import { mayHoldSecret } from '@muster/files/sources/content-checks';
 import type { LocalBundles } from '../files/local-bundle.ts';
 import { maxListedFiles } from './change-lines.ts';
 import { compareBundles, bundlePairKey } from './compare-bundles.ts';

@@ -23,11 +23,11 @@ import { Git } from '@muster/deploy/sync/git';
 import { fetchCommit, resolveRemoteHead } from '@muster/deploy/sync/source';
 import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '@muster/project-files/testing';
-import { listTarArchive } from './archive-listing.ts';
-import type { FileSourceLocator } from './listing.ts';
+import { listTarArchive } from '@muster/files/sources/archive-listing';
+import type { FileSourceLocator } from '@muster/files/sources/listing';
 import { FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';
-import { SpoolFile } from './spool.ts';
+import { SpoolFile } from '@muster/files/sources/spool';
 import { TransferProgress } from './transfer-progress.ts';
 
 let root: string;

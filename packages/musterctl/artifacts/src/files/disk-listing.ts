@@ -17,15 +17,19 @@ import {
   isUnderRoot,
   readFileWithLimit,
 } from '@muster/project-files';
-import { looksExecutable } from './content-checks.ts';
+import { looksExecutable } from '@muster/files/sources/content-checks';
 import {
   emptySourceEntry,
   ignoreFileName,
   isUtf8Name,
   maxIgnoreFileBytes,
   readChunkBytes,
-} from './listing.ts';
-import type { FileSourceEntry, FileSourceListing, FileSourceLocator } from './listing.ts';
+} from '@muster/files/sources/listing';
+import type {
+  FileSourceEntry,
+  FileSourceListing,
+  FileSourceLocator,
+} from '@muster/files/sources/listing';
 import { MissingSourceError, FileSourceError } from './local-bundle.ts';
 
 /** Finds sources on disk. With `isConfined`, they must be inside the unit file's repository. */

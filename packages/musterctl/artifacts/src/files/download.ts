@@ -3,11 +3,11 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatBytes } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
-import { looksExecutable } from './content-checks.ts';
-import { emptySourceEntry } from './listing.ts';
-import type { FileSourceListing } from './listing.ts';
+import { looksExecutable } from '@muster/files/sources/content-checks';
+import { emptySourceEntry } from '@muster/files/sources/listing';
+import type { FileSourceListing } from '@muster/files/sources/listing';
 import { FileSourceError, tooLargeError } from './local-bundle.ts';
-import type { SpoolFile } from './spool.ts';
+import type { SpoolFile } from '@muster/files/sources/spool';
 import type { TransferProgress } from './transfer-progress.ts';
 
 interface DownloadOptions {

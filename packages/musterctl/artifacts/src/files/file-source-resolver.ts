@@ -26,12 +26,12 @@ import {
 } from '@muster/core/files';
 import type { Digest, FileSource, Manifest, ManifestEntry } from '@muster/core/files';
 import type { FileLocation, OptionWithLocation } from '@muster/project-files';
-import { maxSecretScanBytes } from './content-checks.ts';
-import { foreignProgramWarnings } from './foreign-programs.ts';
+import { maxSecretScanBytes } from '@muster/files/sources/content-checks';
+import { foreignProgramWarnings } from '@muster/files/sources/foreign-programs';
 import { siblingLayersFilter } from './sibling-layers.ts';
 import { displayPath, MissingSourceError, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';
-import { manifestOf } from './read-bundle.ts';
+import { manifestOf } from '@muster/files/sources/read-bundle';
 import { FileSourceReader } from './source-reader.ts';
 import type { FileSourceOptions } from './source-reader.ts';
 

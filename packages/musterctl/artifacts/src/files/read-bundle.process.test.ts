@@ -20,9 +20,9 @@ import { namesIn, quietTerminal, readSource } from '../testing/read-source.ts';
 import { writeFiles } from '@muster/project-files/testing';
 import type { Files } from '@muster/project-files/testing';
 import { listDiskSource } from './disk-listing.ts';
-import { emptySourceEntry } from './listing.ts';
-import type { FileSourceEntry, FileSourceListing } from './listing.ts';
-import { readBundle } from './read-bundle.ts';
+import { emptySourceEntry } from '@muster/files/sources/listing';
+import type { FileSourceEntry, FileSourceListing } from '@muster/files/sources/listing';
+import { readBundle } from '@muster/files/sources/read-bundle';
 import { TransferProgress } from './transfer-progress.ts';
 
 let root: string;

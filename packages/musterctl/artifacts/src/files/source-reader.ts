@@ -8,17 +8,17 @@ import { downloadKey, makeManifest, buildSelection } from '@muster/core/files';
 import type { Digest, FileEntry, FileSource, Manifest } from '@muster/core/files';
 import type { BundlesBody } from '@muster/protocol';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import type { TarListingOptions } from './archive-listing.ts';
+import type { TarListingOptions } from '@muster/files/sources/archive-listing';
 import { diskSourceLocator } from './disk-listing.ts';
 import { download, listDownloadedFile } from './download.ts';
-import { isFinderMetadata } from './ignore-rules.ts';
+import { isFinderMetadata } from '@muster/files/sources/ignore-rules';
 import type { EntryFilter } from './sibling-layers.ts';
-import type { FileSourceListing, FileSourceLocator } from './listing.ts';
+import type { FileSourceListing, FileSourceLocator } from '@muster/files/sources/listing';
 import { changedWhileReadMessage, FileSourceError } from './local-bundle.ts';
 import type { BuildOutputs, LocalBundle } from './local-bundle.ts';
-import type { ByteChunks } from './parse-archive.ts';
-import { readBundle } from './read-bundle.ts';
-import { SpoolFile } from './spool.ts';
+import type { ByteChunks } from '@muster/files/sources/parse-archive';
+import { readBundle } from '@muster/files/sources/read-bundle';
+import { SpoolFile } from '@muster/files/sources/spool';
 import { TransferProgress } from './transfer-progress.ts';
 import { nullIfForbidden } from './upload-bundles.ts';
 
@@ -232,7 +232,7 @@ export class FileSourceReader {
     pieces: ByteChunks,
     what: Pick<TarListingOptions, 'kind' | 'label' | 'folder'>,
   ): Promise<FileSourceListing> {
-    const { listTarArchive } = await import('./archive-listing.ts');
+    const { listTarArchive } = await import('@muster/files/sources/archive-listing');
     return listTarArchive(pieces, { ...what, spool: this.#spool, progress: this.#progress });
   }
 }

@@ -1,5 +1,5 @@
 import type { FileSource, Manifest } from '@muster/core/files';
-import type { FileSourceLocator } from '../files/listing.ts';
+import type { FileSourceLocator } from '@muster/files/sources/listing';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { FileSourceReader } from '../files/source-reader.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';

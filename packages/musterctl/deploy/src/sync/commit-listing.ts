@@ -4,14 +4,14 @@ import {
   emptySourceEntry,
   ignoreFileName,
   maxIgnoreFileBytes,
-} from '@muster/artifacts/files/listing';
+} from '@muster/files/sources/listing';
 import type {
   FileSourceEntry,
   FileSourceListing,
   FileSourceLocator,
-} from '@muster/artifacts/files/listing';
+} from '@muster/files/sources/listing';
 import { MissingSourceError, FileSourceError } from '@muster/artifacts/files/local-bundle';
-import { SpoolFile } from '@muster/artifacts/files/spool';
+import { SpoolFile } from '@muster/files/sources/spool';
 import { maxSymlinkTargetBytes } from './commit-tree.ts';
 import type { GitCommitFiles, GitTreeEntry } from './commit-tree.ts';
 import type { Git } from './git.ts';

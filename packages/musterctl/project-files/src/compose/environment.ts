@@ -1,5 +1,4 @@
-import { maxCredentialBytes } from '@muster/core';
-import { describeFsError } from '../disk/file-problem.ts';
+import { describeFsError, maxCredentialBytes } from '@muster/core';
 import { quoteWord } from './unit-builder.ts';
 import type { UnitBuilder } from './unit-builder.ts';
 import {

@@ -1,12 +1,12 @@
 import { join } from 'node:path';
 import {
+  describeFsError,
   isUnitType,
   quadletTypeOf,
   templateOf,
   tryOrNull,
   unsupportedQuadletReason,
 } from '@muster/core';
-import { describeFsError } from '../disk/file-problem.ts';
 import { maxFileBytes } from '../disk/read-file.ts';
 import {
   compareByCodeUnit,

@@ -1,5 +1,4 @@
-import { decodeText, TextEncodingError } from '@muster/core';
-import { describeFsError } from '../disk/file-problem.ts';
+import { describeFsError, decodeText, TextEncodingError } from '@muster/core';
 import { maxFileBytes } from '../disk/read-file.ts';
 import type { FileSystemReader } from './file-tree.ts';
 import type { DirectoryProblem, ProblemCallback } from './problems.ts';

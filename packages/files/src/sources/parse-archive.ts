@@ -4,7 +4,7 @@ import { Parser } from 'tar/parse';
 import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes, errorCodeOf } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
-import { FileSourceError, tooLargeError } from './local-bundle.ts';
+import { FileSourceError, tooLargeError } from './source-errors.ts';
 
 export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 

@@ -1,4 +1,4 @@
-import { messageOf } from '@muster/core';
+import { messageOf } from './errors.ts';
 
 /** The reason why a file could not be read or written. */
 interface FileProblem {

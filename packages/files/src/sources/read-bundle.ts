@@ -1,9 +1,9 @@
 import { createHash, hash } from 'node:crypto';
 import { posix } from 'node:path';
-import { formatBytes, InvalidInputError } from '@muster/core';
+import { describeFsError, formatBytes, InvalidInputError } from '@muster/core';
 import { makeManifest, symlinkLeavesBundle, bundleLimits } from '@muster/core/files';
 import type { Manifest, ManifestEntry } from '@muster/core/files';
-import { describeFsError } from '@muster/project-files';
+import type { FileChunkReader } from '../stream/pack.ts';
 import {
   hasEmbeddedPrivateKey,
   hasNpmToken,
@@ -21,15 +21,24 @@ import type { ProgramFile } from './foreign-programs.ts';
 import { escapeIgnorePattern, parseIgnoreRules } from './ignore-rules.ts';
 import type { IgnoreRules } from './ignore-rules.ts';
 import { ignoreFileName, isUtf8Name, readChunkBytes } from './listing.ts';
-import type { ChunkReader, FileSourceEntry, FileSourceListing } from './listing.ts';
-import { changedWhileReadMessage, displayPath, FileSourceError } from './local-bundle.ts';
-import type { LocalBundle } from './local-bundle.ts';
-import type { TransferProgress } from './transfer-progress.ts';
+import type { ChunkReader, FileSourceEntry, FileSourceListing, ReadProgress } from './listing.ts';
+import { changedWhileReadMessage, displayPath, FileSourceError } from './source-errors.ts';
 
 interface ReadBundleOptions {
   readonly label: string;
-  readonly progress: TransferProgress;
+  readonly progress: ReadProgress;
   readonly warn: (text: string) => void;
+}
+
+/** A source whose files have been checked and hashed. */
+export interface HashedSource {
+  readonly manifest: Manifest;
+  readonly label: string;
+  /** Reads a file again. It may have changed since the manifest was made. */
+  readonly read: FileChunkReader;
+  readonly programs: readonly ProgramFile[];
+  /** Whether a `!NAME` rule in the source's .musterignore names a path. */
+  readonly isAllowed: (path: string) => boolean;
 }
 
 interface Reading extends ReadBundleOptions {
@@ -46,7 +55,7 @@ interface Reading extends ReadBundleOptions {
 export async function readBundle(
   listing: FileSourceListing,
   options: ReadBundleOptions,
-): Promise<LocalBundle> {
+): Promise<HashedSource> {
   const { label } = options;
   const refusals = new SourceErrorCollector(listing, label, options.warn);
   const programs: ProgramFile[] = [];
@@ -242,7 +251,7 @@ function assertSame(before: FileSourceEntry[], after: FileSourceEntry[], label: 
     throw new FileSourceError(changedWhileReadMessage(label, changed.path));
 }
 
-function readAgain(read: ChunkReader, label: string): LocalBundle['read'] {
+function readAgain(read: ChunkReader, label: string): FileChunkReader {
   return function* (file) {
     try {
       yield* read(file);

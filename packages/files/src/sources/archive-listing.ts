@@ -3,13 +3,12 @@ import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
-import type { FileSourceEntry, FileSourceListing } from './listing.ts';
-import { FileSourceError, tooLargeError } from './local-bundle.ts';
+import type { FileSourceEntry, FileSourceListing, ReadProgress } from './listing.ts';
+import { FileSourceError, tooLargeError } from './source-errors.ts';
 import { parseArchive, unsupportedArchiveError } from './parse-archive.ts';
 import type { ByteChunks } from './parse-archive.ts';
 import { exceededBundleLimit } from './read-bundle.ts';
 import type { SpoolFile } from './spool.ts';
-import type { TransferProgress } from './transfer-progress.ts';
 
 export interface TarListingOptions {
   readonly kind: 'archive' | 'download';
@@ -17,7 +16,7 @@ export interface TarListingOptions {
   /** The folder to extract, or '' for the whole archive. */
   readonly folder: string;
   readonly spool: SpoolFile;
-  readonly progress: TransferProgress;
+  readonly progress: ReadProgress;
 }
 
 /** An archive entry, with the offset of its content in the spool file. */

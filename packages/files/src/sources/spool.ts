@@ -2,10 +2,9 @@ import { randomUUID } from 'node:crypto';
 import { accessSync, constants, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { succeeds } from '@muster/core';
-import { describeFsError } from '@muster/project-files';
+import { describeFsError, succeeds } from '@muster/core';
 import { readChunkBytes } from './listing.ts';
-import { FileSourceError } from './local-bundle.ts';
+import { FileSourceError } from './source-errors.ts';
 
 /**
  * An append-only temporary file for downloads and for the contents of archives and commits. It is

@@ -59,6 +59,15 @@ export interface FileSourceLocator {
   ): { readonly path: string; readonly listing: FileSourceListing };
 }
 
+/** Shows how far the reading of a source is, and keeps it from blocking the event loop. */
+export interface ReadProgress {
+  /** Whether it is time to call `show` or `pause` again. */
+  readonly isDue: boolean;
+  show(line: string): void;
+  /** Shows the line, and yields to the event loop. It throws to end the reading. */
+  pause(line: string): Promise<void>;
+}
+
 export const ignoreFileName = '.musterignore';
 export const maxIgnoreFileBytes = 1024 ** 2;
 export const readChunkBytes = 1024 ** 2;
