@@ -41,7 +41,7 @@ export {
 } from './directory/subdirectory-hint.ts';
 export { hasSection } from './directory/who-starts.ts';
 export { quoteWord } from './compose/unit-builder.ts';
-export { describeFsError } from '@muster/core';
+export { describeFsError } from './disk/file-problem.ts';
 export { readFileWithLimit } from './disk/read-file.ts';
 export type { Environment, EnvironmentOptions } from './environments/environment.ts';
 export { isNamedAfterPath } from './environments/read-production.ts';

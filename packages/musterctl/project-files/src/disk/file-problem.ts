@@ -1,0 +1,1 @@
+export { describeFsError } from '@muster/core';
