@@ -103,7 +103,8 @@ test('each command of the manual has a verb and options that musterctl knows', a
       ...program.options.map(({ long }) => long),
       ...flagsOf(command),
     ]);
-    const options = rest.match(/(?<= )--[a-z][\w-]*/g) ?? [];
+    // Options in quotes belong to another program's command.
+    const options = rest.replace(/'[^']*'/g, '').match(/(?<= )--[a-z][\w-]*/g) ?? [];
     return options.filter((each) => !known.has(each)).map((each) => `${page}: ${verb} ${each}`);
   });
   expect(unknown).toEqual([]);

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { Command } from 'commander';
+import { splitArguments } from '@muster/core';
 import { verbHelp } from '../../../cli/src/help/help.ts';
 import type { Terminal } from '../output/terminal.ts';
 import { defineProgram } from '../../../cli/src/program.ts';
@@ -286,7 +287,7 @@ describe('help', () => {
     expect(`${line} `.startsWith(`${verb} `) || verb === 'metadata' || isDefault).toBe(true);
     for (const name of ['musterctl', 'fleetctl'] as const) {
       const dry = await dryProgram(name);
-      await dry.parseAsync(normalizeArguments(dry, words(line), name), { from: 'user' });
+      await dry.parseAsync(normalizeArguments(dry, splitArguments(line), name), { from: 'user' });
     }
   });
 });
