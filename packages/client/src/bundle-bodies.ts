@@ -47,6 +47,12 @@ export async function readFileSelection(
   return selection;
 }
 
+/** Returns the bytes of an upload before compression. */
+export function uploadSize(manifest: Manifest, { selection }: BundleContentStream): number {
+  const files = selectedFiles(manifest, selection);
+  return files.reduce((sum, { size }) => sum + size, manifest.encoded.length);
+}
+
 export async function* encodeBundleUpload(
   manifest: Uint8Array,
   files: BundleContentStream,

@@ -2,7 +2,8 @@ import type { Digest, BundleContentStream, Manifest, FileSelection } from '@must
 import type { ResponseOf } from '@muster/protocol';
 import { ApiError, nullOnErrorCode } from './api-error.ts';
 import type { Call } from './calls.ts';
-import { parseJsonResponse, streamResponseBody } from './read-response.ts';
+import { collectBody, parseJsonResponse, streamResponseBody } from './read-response.ts';
+import { keptConnectionsOf, smallUploadBytes } from './transport.ts';
 import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 
 export interface BundleUploadOptions {
@@ -44,6 +45,17 @@ export function bundleClient(
   };
   return {
     bundles: () => call('GET /v1/trees').catch(explainAge),
+    /**
+     * Lists at most 100 given bundles, after the cluster has looked for them on its disks. An older
+     * musterd lists all bundles instead, without `isChecked`.
+     */
+    checkBundles: (digests: readonly Digest[], signal?: AbortSignal) =>
+      call('GET /v1/trees', {
+        query: { check: digests.join(',') },
+        // A machine that has a bundle may be slow to answer.
+        extraMs: timeoutMs,
+        signal,
+      }).catch(explainAge),
     /** Returns the record of a bundle and the machines that have it, or null if it is unknown. */
     bundle: (digest: Digest, signal?: AbortSignal) =>
       call('GET /v1/trees/{digest}', { digest, signal })
@@ -62,7 +74,8 @@ export function bundleClient(
       const path = pathOf(manifest.digest, '/missing');
       const { gzipManifest, readFileSelection } = await bodies();
       const upload = [await gzipManifest(manifest)];
-      return readFileSelection(stream({ method: 'POST', path, upload, signal }), manifest);
+      const answer = stream({ method: 'POST', path, upload, signal, isReadOnly: true });
+      return readFileSelection(answer, manifest);
     },
     /**
      * Uploads a bundle, and waits until it is stored safely. Errors of `chunks` are rethrown.
@@ -75,8 +88,11 @@ export function bundleClient(
       { downloads, signal }: BundleUploadOptions = {},
     ) => {
       const path = pathOf(manifest.digest, '', downloads);
-      const { collectLimitedBody, gzipManifest, encodeBundleUpload } = await bodies();
-      const upload = encodeBundleUpload(await gzipManifest(manifest), files);
+      const { collectLimitedBody, gzipManifest, encodeBundleUpload, uploadSize } = await bodies();
+      const pieces = encodeBundleUpload(await gzipManifest(manifest), files);
+      const isSmall =
+        keptConnectionsOf(transport) !== null && uploadSize(manifest, files) <= smallUploadBytes;
+      const upload = isSmall ? [await collectBody(pieces)] : pieces;
       const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));
       return parseJsonResponse<ResponseOf<'PUT /v1/trees/{digest}'>>(transport, answer.toString());
     },
@@ -86,6 +102,6 @@ export function bundleClient(
      * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
     readBundle: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>
-      stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal }),
+      stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal, isReadOnly: true }),
   };
 }

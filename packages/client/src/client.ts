@@ -5,6 +5,7 @@ import type {
   EncryptionPatch,
   FirewallPatch,
   JournalLine,
+  JsonEndpoint,
   MergedJournalRequest,
   AlertSettingsPatch,
   BackupStorageRequest,
@@ -29,16 +30,16 @@ import { projectClient } from './project-client.ts';
 import { eventsQueryString, readEvents } from './read-events.ts';
 import type { EventsQuery } from './read-events.ts';
 import {
-  collectBody,
   parseErrorBody,
   parseJsonResponse,
   readEtcdOutageStart,
+  readResponseText,
   streamResponseBody,
 } from './read-response.ts';
 import { restoreHoldClient, restoreNoticeClient } from './restore-client.ts';
 import { imageClient } from './image-client.ts';
 import { remoteExecClient } from './run-client.ts';
-import { createTransport, getViaLocalSocket, sendRequest } from './transport.ts';
+import { createTransport, getViaLocalSocket, keptConnectionsOf, sendRequest } from './transport.ts';
 import type { ApiClientOptions, HttpRequestSpec, TransportOptions } from './transport.ts';
 import { bundleClient } from './bundle-client.ts';
 
@@ -68,6 +69,12 @@ interface RelayedRead extends Pick<HttpRequestSpec, 'path' | 'signal' | 'acceptE
  * no response, and {ApiError} when the response is an error.
  */
 export type ApiClient = ReturnType<typeof clientOver>;
+
+const plans: ReadonlySet<JsonEndpoint> = new Set([
+  'POST /v1/plan',
+  'POST /v1/projects/{project}/plan',
+  'POST /v1/projects/{project}/redacted-plan',
+] as const);
 
 /** During a wait the server sends a line every few seconds, so longer silence is an error. */
 const waitSilenceMs = 20_000;
@@ -104,10 +111,12 @@ function clientOver(
 ) {
   let silentSince: number | null = null;
   const call: Call = async (endpoint, ...options) => {
-    const silenceMs = timeoutMs + (options[0]?.extraMs ?? 0);
+    const extraMs = options[0]?.extraMs ?? 0;
     const text = await jsonTextOf(transport, {
       ...httpRequestFor(endpoint, ...options),
-      silenceMs,
+      silenceMs: timeoutMs + extraMs,
+      isShort: extraMs === 0,
+      isReadOnly: plans.has(endpoint),
     });
     const value = parseJsonResponse<ResponseOf<typeof endpoint>>(transport, text);
 
@@ -250,8 +259,15 @@ async function jsonTextOf(transport: TransportOptions, call: HttpRequestSpec): P
 }
 
 function textOf(transport: TransportOptions, call: HttpRequestSpec): Promise<string> {
-  const run = async () => (await collectBody(streamResponseBody(transport, call))).toString();
-  return transport.agent === null ? run() : transport.agent.inTurn(run);
+  const kept = keptConnectionsOf(transport);
+  const isRemote = kept !== null || transport.agent !== null;
+  const run = () =>
+    readResponseText(transport, isRemote ? { ...call, acceptEncoding: 'gzip' } : call);
+  if (kept === null || call.isShort !== true) return transport.agent?.inTurn(run) ?? run();
+  return kept.inTurn(run, call.signal).catch((error: unknown) => {
+    if (error instanceof UnreachableError && call.signal?.aborted !== true) kept.startWaiting();
+    throw error;
+  });
 }
 
 async function* waitLines(

@@ -21,6 +21,23 @@ export async function* streamResponseBody(
   yield* readResponseBody(transport, response);
 }
 
+/** Sends a request and returns the text of its response. @throws {ApiError} if that is an error */
+export async function readResponseText(
+  transport: TransportOptions,
+  call: HttpRequestSpec,
+): Promise<string> {
+  const response = await sendRequest(transport, call);
+  await throwIfError(transport, response);
+  const body = await collectBody(readResponseBody(transport, response));
+  return decoded(call, response, body).toString();
+}
+
+/** A body that is not valid gzip stays as it is, and is then refused like any other garbage. */
+function decoded(call: HttpRequestSpec, { headers }: IncomingMessage, body: Buffer): Buffer {
+  if (call.acceptEncoding === undefined || headers['content-encoding'] !== 'gzip') return body;
+  return tryOrNull(() => process.getBuiltinModule('node:zlib').gunzipSync(body)) ?? body;
+}
+
 export async function throwIfError(
   transport: TransportOptions,
   response: IncomingMessage,

@@ -4,6 +4,7 @@ import { tryOrNull } from '@muster/core';
 import { ApiError } from './api-error.ts';
 import { parseEndpoints, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls, Endpoint, ConnectionTarget } from './endpoint.ts';
+import { KeptConnections } from './kept-connections.ts';
 import { isPlainAsciiRequest, responseTimeoutError, unixSocketHttpGet } from './socket-get.ts';
 import { DialerHttpAgent } from './stream-agent.ts';
 import type { Dialer } from './stream-agent.ts';
@@ -26,6 +27,8 @@ export interface ApiClientOptions extends ConnectionTarget {
   readonly isPeer?: boolean;
   /** An agent with keep-alive connections, for the calls that set `usesPool`. */
   readonly pool?: Agent;
+  /** Reuses TCP connections, for a client that makes several requests over a slow link. */
+  readonly keepsConnections?: boolean;
 }
 
 /** Where requests currently go. `sendRequest` updates it, so that a client keeps a working endpoint. */
@@ -56,8 +59,10 @@ export interface TransportOptions extends Destination {
   readonly confirmedEndpoints: Set<string>;
   /** If not null, it is called with one log line for each response. */
   readonly trace: ((text: string) => void) | null;
-  /** Opens and reuses the connections. If null, each request opens a socket of its own. */
+  /** Opens and reuses the connections of a dialer. */
   readonly agent: DialerHttpAgent | null;
+  /** Reuses direct TCP connections. If both are null, each request opens a socket of its own. */
+  readonly kept: KeptConnections | null;
 }
 
 export interface HttpRequestSpec {
@@ -78,7 +83,11 @@ export interface HttpRequestSpec {
   readonly deadlineMs?: number;
   /** Uses a connection of the pool. Only for reads, because the request may be sent twice. */
   readonly usesPool?: boolean;
-  /** The header `Accept-Encoding`, for a caller that passes the body on without reading it. */
+  /** Set for a POST that changes nothing. Like a GET, it may then be sent twice. */
+  readonly isReadOnly?: boolean;
+  /** Set if the server answers without waiting for anything. */
+  readonly isShort?: boolean;
+  /** The header `Accept-Encoding`. The caller has to decode the body, or to pass it on. */
   readonly acceptEncoding?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -87,8 +96,10 @@ export interface HttpRequestSpec {
 export function createTransport(options: ApiClientOptions): TransportOptions {
   const { user = null, trace = null, fallback, dialer, asDeployer, pool } = options;
   const caller = { user, asDeployer, confirmedEndpoints: new Set<string>() };
-  const direct = { ...destinationOf(options), ...caller, trace, fallback, pool, agent: null };
-  if (dialer === undefined) return direct;
+  const connections = { pool, agent: null, kept: null };
+  const direct = { ...destinationOf(options), ...caller, ...connections, trace, fallback };
+  if (dialer === undefined)
+    return options.keepsConnections === true ? { ...direct, kept: new KeptConnections() } : direct;
   const endpoint = { ...direct.endpoint, shown: `${direct.endpoint.shown} ${dialer.via}` };
   const agent = createAgent(dialer, endpoint, direct.tls);
   // A dialer does not tell whether a request was sent, so only the first endpoint is used.
@@ -120,12 +131,20 @@ function destinationOf({ endpoint: list, tls, onServers, remedy }: ConnectionTar
 const connectMs = 2000;
 const lastConnectMs = 10_000;
 
+/** A unix socket connects at no cost, so its connections are not kept. */
+export function keptConnectionsOf({ kept, endpoint }: TransportOptions): KeptConnections | null {
+  return endpoint.type === 'unix' ? null : kept;
+}
+
+/** An upload of this size takes less time than the round trip for `100 Continue`. */
+export const smallUploadBytes = 64 * 1024;
+
 /** No connection was made, so nothing of the request was sent. */
 class NotSentError extends UnreachableError {}
 
 /**
- * Sends a request, and resolves when the response begins. It is never carried out twice, unless it
- * has `usesPool` and its kept connection turns out to be closed.
+ * Sends a request, and resolves when the response begins. A write is never carried out twice. A
+ * read is sent again if its kept connection turns out to be dead.
  */
 export async function sendRequest(
   options: TransportOptions,
@@ -259,6 +278,7 @@ function setTimeouts(request: ClientRequest, endpoint: Endpoint, call: HttpReque
 
 /** Calls `then` when the request has its connection, or fails the request after `limitMs`. */
 function whenConnected(request: ClientRequest, limitMs: number, then: () => void): void {
+  if (request.reusedSocket) return then();
   const timer = setTimeout(() => {
     request.destroy(new Error(`no connection within ${Math.round(limitMs / 100) / 10} s`));
   }, limitMs);
@@ -271,9 +291,43 @@ function whenConnected(request: ClientRequest, limitMs: number, then: () => void
   });
 }
 
+function isQuickRead({ method, isShort }: HttpRequestSpec): boolean {
+  return method === 'GET' && isShort === true;
+}
+
 /**
- * Sends one request, and resolves when the response begins. Without an agent every connection is
- * used only once, because an idle connection would keep a finished command from exiting.
+ * A server that has lost its power or its network closes no connection. So a quick read gives up a
+ * kept connection as soon as it would give up a new one, and the next endpoint is tried in time.
+ */
+function giveUpSilentConnection(request: ClientRequest): void {
+  const timer = setTimeout(() => request.destroy(new Error('no answer')), connectMs);
+  for (const event of ['response', 'close']) request.once(event, () => clearTimeout(timer));
+}
+
+/** Whether a request is sent again after its kept connection has failed without a response. */
+function mayRepeat(
+  options: TransportOptions,
+  call: HttpRequestSpec,
+  { cause, isSent }: { readonly cause: unknown; readonly isSent: boolean },
+): boolean {
+  if (call.signal?.aborted === true) return false;
+  if (call.usesPool === true) return true;
+  // This error is the caller's own timeout.
+  if (keptConnectionsOf(options) === null || cause instanceof UnreachableError) return false;
+  // An upload that still waits for `100 Continue` has had no effect, and is unread.
+  return call.method === 'GET' || call.isReadOnly === true || !isSent;
+}
+
+/** Returns the body that is sent together with the headers, if there is one. */
+function immediateBody(options: TransportOptions, { body, upload }: HttpRequestSpec): Buffer | null {
+  if (body !== undefined) return Buffer.from(JSON.stringify(body));
+  if (keptConnectionsOf(options) === null || !Array.isArray(upload)) return null;
+  const size = upload.reduce((sum: number, piece: Uint8Array) => sum + piece.length, 0);
+  return size <= smallUploadBytes ? Buffer.concat(upload) : null;
+}
+
+/**
+ * Sends one request, and resolves when the response begins.
  * @param limitMs - the connect timeout, or null if there is no other endpoint to try
  */
 function sendOnce(
@@ -281,38 +335,40 @@ function sendOnce(
   call: HttpRequestSpec,
   limitMs: number | null,
 ): Promise<IncomingMessage> {
-  const { endpoint, trace } = options;
-  const now = (): number => (trace === null ? 0 : performance.now());
-  const begun = now();
-  const body = call.body === undefined ? null : Buffer.from(JSON.stringify(call.body));
+  const traceStatus = startTrace(options, call);
+  const kept = keptConnectionsOf(options);
+  const body = immediateBody(options, call);
   return new Promise((resolve, reject) => {
     const request = open(options, requestOptions(options, call, body));
-    const { upload } = call;
+    const upload = body === null ? call.upload : undefined;
     let isSent = false;
     let hasResponse = false;
+    let isAbandoned = false;
     const fail = (cause: unknown): void => {
-      // The other machine may have closed a pooled connection, or have rebooted.
-      const isStale = call.usesPool === true && request.reusedSocket && !hasResponse;
-      if (isStale && call.signal?.aborted !== true)
+      if (isAbandoned) return;
+      isAbandoned = true;
+      if (call.signal?.aborted !== true) kept?.closeIdle();
+      // The other machine may have closed a kept connection, or have rebooted.
+      if (request.reusedSocket && !hasResponse && mayRepeat(options, call, { cause, isSent }))
         return resolve(sendOnce(options, call, limitMs));
       const error = connectionError(options, cause);
       reject(isSent ? error : new NotSentError(error.message, { cause }));
     };
-    setTimeouts(request, endpoint, call);
+    setTimeouts(request, options.endpoint, call);
+    if (kept !== null && request.reusedSocket && isQuickRead(call)) giveUpSilentConnection(request);
     request.on('error', fail);
     if (call.upgrade !== undefined) {
       request.once('upgrade', (response, socket, rest) => {
         socket.setTimeout(0).unshift(rest);
         // Keystrokes must be sent without delay. The stream of a tunnel lacks this method.
         if (options.agent === null) socket.setNoDelay();
-        trace?.(`${call.method} ${call.path} 101 after ${Math.round(now() - begun)} ms`);
+        traceStatus(101);
         resolve(response);
       });
     }
     request.on('response', (response) => {
       hasResponse = true;
-      const ms = Math.round(now() - begun);
-      trace?.(`${call.method} ${call.path} ${response.statusCode ?? 0} after ${ms} ms`);
+      traceStatus(response.statusCode ?? 0);
       // If the server responds early, the rest of an upload is not sent.
       response.once('close', () => request.writableEnded || request.destroy());
       resolve(response);
@@ -321,6 +377,7 @@ function sendOnce(
       if (upload === undefined) return;
       isSent = true;
       writeUpload(request, upload).catch((error: unknown) => {
+        isAbandoned = true;
         reject(error);
         request.destroy();
       });
@@ -333,6 +390,12 @@ function sendOnce(
     if (limitMs === null) end();
     else whenConnected(request, limitMs, end);
   });
+}
+
+function startTrace({ trace }: TransportOptions, { method, path }: HttpRequestSpec) {
+  const begun = trace === null ? 0 : performance.now();
+  return (status: number): void =>
+    trace?.(`${method} ${path} ${status} after ${Math.round(performance.now() - begun)} ms`);
 }
 
 /** Yields the body of a response. @throws {UnreachableError} when the connection breaks */
@@ -359,10 +422,13 @@ function open({ endpoint, agent }: TransportOptions, options: RequestOptions): C
 }
 
 function requestOptions(
-  { endpoint, user, tls, agent, pool, asDeployer }: TransportOptions,
-  { method, path, signal, acceptEncoding, upload, upgrade, usesPool }: HttpRequestSpec,
+  options: TransportOptions,
+  call: HttpRequestSpec,
   body: Buffer | null,
 ): RequestOptions & { servername?: string } {
+  const { endpoint, user, tls, asDeployer } = options;
+  const { method, path, signal, acceptEncoding, upload, upgrade } = call;
+  const type = upload === undefined ? 'application/json' : uploadHeaders['Content-Type'];
   const target =
     endpoint.type === 'unix'
       ? { socketPath: endpoint.socketPath, path }
@@ -373,19 +439,25 @@ function requestOptions(
     // Otherwise Node derives a server name, which takes 2 ms at the start of musterctl.
     ...(endpoint.type === 'https' ? {} : { servername: '' }),
     method,
-    agent: agent?.http ?? (usesPool === true ? pool : undefined) ?? false,
+    agent: agentFor(options, call) ?? false,
     ...(signal === undefined ? {} : { signal }),
     headers: {
       ...callerHeaders(user),
       ...(asDeployer === undefined ? {} : { 'Muster-Deployer': asDeployer }),
       ...(acceptEncoding === undefined ? {} : { 'Accept-Encoding': acceptEncoding }),
-      ...(upload === undefined ? {} : uploadHeaders),
+      ...(upload === undefined || body !== null ? {} : uploadHeaders),
       ...(upgrade === undefined ? {} : { Connection: 'Upgrade', Upgrade: upgrade }),
       ...(body === null
         ? {}
-        : { 'Content-Type': 'application/json', 'Content-Length': body.length }),
+        : { 'Content-Type': type, 'Content-Length': body.length }),
     },
   };
+}
+
+function agentFor({ endpoint, agent, pool, kept }: TransportOptions, call: HttpRequestSpec) {
+  if (kept !== null && endpoint.type !== 'unix')
+    return kept.agentFor(endpoint.type, isQuickRead(call));
+  return agent?.http ?? (call.usesPool === true ? pool : undefined);
 }
 
 function callerHeaders(user: string | null): Record<string, string> {

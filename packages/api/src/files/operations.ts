@@ -17,10 +17,10 @@ import {
   renderBundles,
   scopeDownloadKeysToProject,
 } from '@muster/control/files/render-bundles';
-import { NotFoundError, getOrCreate } from '@muster/core';
+import { NotFoundError, forEachLimited, getOrCreate } from '@muster/core';
 import { selectedFiles, buildSelection, bundleLimits } from '@muster/core/files';
 import type { Digest, Manifest, ServedBundles } from '@muster/core/files';
-import type { BundleStoredBody } from '@muster/protocol';
+import type { BundlesBody, BundleStoredBody } from '@muster/protocol';
 import * as schemas from '@muster/protocol/schemas/bundle-schemas';
 import { listFreshnessQuery } from '@muster/protocol/schemas/queries';
 import { addAuditFields } from '../http/audit.ts';
@@ -29,7 +29,8 @@ import { sendJson } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { BinaryTransfer } from '../http/transfer.ts';
-import { snapshotGetHandler } from '../lists/list-handlers.ts';
+import { sendSnapshotBody, snapshotGetHandler } from '../lists/list-handlers.ts';
+import { snapshotForRequest } from '../lists/list-snapshot.ts';
 import { validateBody, validateQuery } from '../v1/check-body.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 import type { Handler } from '../v1/define-operations.ts';
@@ -44,6 +45,8 @@ interface BundleRequest extends ControlContext {
   /** True if the request is served from this machine's store alone, and never forwarded. */
   readonly isLocal: boolean;
 }
+
+type BundleLookup = Omit<BundleRequest, 'exchange' | 'transfer' | 'streams'>;
 
 /** A manifest is charged at most this much against `BodyMemoryLimit`, so that any one fits. */
 const maxCountedBytes = 16 * 1024 ** 2;
@@ -74,10 +77,8 @@ export const fileOperations = defineOperations({
       roles: machines,
       deployers: 'caller',
       summary: 'Lists the file bundles, their replicas and the units that use them.',
-      query: listFreshnessQuery,
-      handle: snapshotGetHandler((snapshot, { caller: { project } }) =>
-        project === undefined ? renderBundles(snapshot) : renderProjectBundles(snapshot, project),
-      ),
+      query: schemas.bundlesQuery,
+      handle: listBundles,
     },
   },
   '/v1/trees/{digest}': {
@@ -153,6 +154,29 @@ function readDigest({ params }: HttpExchange): Digest {
   return validateBody(schemas.bundleDigest, params['digest'], 'the digest');
 }
 
+async function listBundles(exchange: HttpExchange, context: ControlContext) {
+  const { caller, query, signal } = exchange;
+  const digests = validateQuery(schemas.bundleCheckQuery, query).check?.split(',');
+  const snapshot = await snapshotForRequest(exchange, context);
+  const { project } = caller;
+  const all =
+    project === undefined ? renderBundles(snapshot) : renderProjectBundles(snapshot, project);
+  if (digests === undefined) return sendSnapshotBody<BundlesBody>(exchange, context, all);
+
+  const isLocal = caller.role === 'server' || caller.role === 'worker';
+  const trees = all.trees.filter(({ digest }) => digests.includes(digest));
+  const lost = new Set<Digest>();
+  await forEachLimited(trees, 4, async ({ digest, needsUpload }) => {
+    if (needsUpload) return;
+    await findManifest({ ...context, signal, digest, isLocal }).catch(() => lost.add(digest));
+  });
+  return sendSnapshotBody<BundlesBody>(exchange, context, {
+    ...all,
+    trees: trees.map((tree) => (lost.has(tree.digest) ? { ...tree, needsUpload: true } : tree)),
+    isChecked: true,
+  });
+}
+
 async function putBundle(request: BundleRequest) {
   const { exchange, transfer, digest, signal, self } = request;
   const keys = validateQuery(schemas.bundleUploadQuery, exchange.query).downloads?.split(',') ?? [];
@@ -206,12 +230,15 @@ async function sendMissing(request: BundleRequest): Promise<void> {
 }
 
 async function sendManifest(request: BundleRequest): Promise<void> {
-  const { transfer, digest, signal } = request;
-  const manifest = await askHolders(request, {
+  return request.transfer.send([await gzipManifest(await findManifest(request))]);
+}
+
+function findManifest(request: BundleLookup): Promise<Manifest> {
+  const { digest, signal } = request;
+  return askHolders(request, {
     here: async (store) => (await store.manifest(digest)) ?? notHere(request),
     there: (client) => client.bundleManifest(digest, signal),
   });
-  return transfer.send([await gzipManifest(manifest)]);
 }
 
 async function sendFiles(request: BundleRequest): Promise<void> {
@@ -227,7 +254,7 @@ async function sendFiles(request: BundleRequest): Promise<void> {
 }
 
 /** Tries the local store, which needs no etcd, and then the other machines that have the bundle. */
-async function askHolders<T>(request: BundleRequest, question: BundleOperation<T>): Promise<T> {
+async function askHolders<T>(request: BundleLookup, question: BundleOperation<T>): Promise<T> {
   const { bundles, units, digest, self, isLocal } = request;
   const hasIt = bundles !== undefined && (await bundles.list()).includes(digest);
   if (isLocal) return hasIt ? question.here(bundles) : notHere(request);
@@ -244,7 +271,7 @@ async function askHolders<T>(request: BundleRequest, question: BundleOperation<T
 }
 
 /** The digest is shortened, because deployers may see the message as a unit's problem. */
-function notHere({ self, digest }: BundleRequest): never {
+function notHere({ self, digest }: BundleLookup): never {
   throw new NotFoundError(
     `machine ${self.machineId} does not have the tree ${digest.slice(0, 12)}`,
   );

@@ -104,19 +104,17 @@ function withSilence(text: Buffer, silentSince: number): Buffer {
   return Buffer.concat([others, Buffer.from(`,"silentSince":${silentSince}}\n`)]);
 }
 
-const largestPlainBytes = 64 * 1024;
-/** Responses to `?since=` are compressed from this smaller size on, because they are frequent. */
-const largestPlainChange = 4 * 1024;
+const largestPlainBytes = 4 * 1024;
 
 /** Caches the gzip form for as long as its text is cached, which is for one revision. */
 const compressed = new WeakMap<Buffer, Promise<Buffer>>();
 
 /** Sends the JSON text of a list, with gzip if it is long and the client accepts that. */
 export async function sendList<Body>(
-  { req, res, query }: HttpExchange,
+  { req, res }: HttpExchange,
   text: JsonText<Body>,
 ): Promise<Sent<Body>> {
-  if (text.length <= (query.has('since') ? largestPlainChange : largestPlainBytes))
+  if (text.length <= largestPlainBytes)
     return sendJsonText(res, 200, text);
   res.setHeader('Vary', 'Accept-Encoding');
   if (!acceptsGzip(req.headers['accept-encoding'] ?? '')) return sendJsonText(res, 200, text);

@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { machine, revision, snapshotResponse } from './common-responses.ts';
+import { listFreshnessQuery } from './queries.ts';
 import {
   enumOf,
   namedObject,
@@ -48,6 +49,23 @@ export const bundlesResponse = snapshotResponse('Trees', {
       }),
     }),
   }),
+  isChecked: Type.Optional(Type.Boolean({ description: 'True in the response to `check`.' })),
+});
+
+export const bundleCheckQuery = Type.Object({
+  check: Type.Optional(
+    Type.String({
+      description:
+        'Up to 100 digests, separated by commas. Only these bundles are listed, and `needsUpload` is also true if no machine can read the manifest.',
+      pattern: '^[0-9a-f]{64}(,[0-9a-f]{64}){0,99}$',
+      fault: () => 'must be up to 100 digests of 64 hex digits, with commas',
+    }),
+  ),
+});
+
+export const bundlesQuery = Type.Object({
+  ...listFreshnessQuery.properties,
+  ...bundleCheckQuery.properties,
 });
 
 export const bundleResponse = snapshotResponse('Tree', {

@@ -22,23 +22,42 @@ export interface UploadContext {
   /** Whether the output format is text. Otherwise the summary goes to standard error. */
   readonly isText: boolean;
   readonly signal?: AbortSignal;
-  /** The missing files found while planning, reused to avoid uploading the manifests again. */
+  /** What the plan has found to be missing. The cluster is then not asked again. */
   readonly missing?: FilesToUploadByBundle | undefined;
 }
 
 /** The number of upload attempts. A retry is needed only after a race with a bundle's removal. */
 const maxAttempts = 3;
 
-/** Returns the bundles that the cluster needs uploaded, or whose URL it has not cached. */
+/** The number of digests in one request, whose URL must stay short. */
+const checkedAtOnce = 100;
+
+/**
+ * Returns the bundles that the cluster needs uploaded, or whose URL it has not cached. That includes
+ * recorded ones that turn out to be unreadable.
+ */
 export async function bundlesNeedingUpload(
   client: ApiClient,
   bundles: LocalBundles,
+  signal?: AbortSignal,
 ): Promise<LocalBundle[]> {
-  const records = await fetchUploadedBundles(client);
-  return [...bundles.values()].filter(({ manifest, downloads = [] }) => {
-    const known = records.get(manifest.digest);
-    return known === undefined || !downloads.every((key) => known.includes(key));
-  });
+  const all = [...bundles.values()];
+  const needed: LocalBundle[] = [];
+  for (let at = 0; at < all.length; at += checkedAtOnce) {
+    const some = all.slice(at, at + checkedAtOnce);
+    const digests = some.map(({ manifest }) => manifest.digest);
+    const { trees, isChecked } = await client.checkBundles(digests, signal);
+    for (const bundle of some) {
+      const { manifest, downloads = [] } = bundle;
+      const record = trees.find(({ digest }) => digest === manifest.digest);
+      const isStored =
+        record?.needsUpload === false &&
+        downloads.every((key) => record.downloads.includes(key)) &&
+        (isChecked === true || (await isOnSomeDisk({ client, signal }, bundle)));
+      if (!isStored) needed.push(bundle);
+    }
+  }
+  return needed;
 }
 
 /** Returns the stored bundles that need no upload, each with the cache keys of its URLs. */
@@ -89,17 +108,17 @@ export function uploadBundlesThenStore<T>(
   });
 }
 
-/** Picks the bundles to upload, including recorded ones that turn out to be unreadable. */
-async function bundlesToSend(sender: UploadContext, bundles: LocalBundles): Promise<LocalBundle[]> {
-  const unsent = new Set(await bundlesNeedingUpload(sender.client, bundles));
-  for (const bundle of bundles.values()) {
-    if (!unsent.has(bundle) && !(await isOnSomeDisk(sender, bundle))) unsent.add(bundle);
-  }
-  return [...unsent];
+async function bundlesToSend(
+  { client, signal, missing }: UploadContext,
+  bundles: LocalBundles,
+): Promise<LocalBundle[]> {
+  if (missing === undefined) return bundlesNeedingUpload(client, bundles, signal);
+  return [...bundles.values()].filter(({ manifest }) => missing.has(manifest.digest));
 }
 
+/** Probes one bundle, for an older musterd that does not check them together. */
 async function isOnSomeDisk(
-  { client, signal }: UploadContext,
+  { client, signal }: { readonly client: ApiClient; readonly signal: AbortSignal | undefined },
   { manifest }: LocalBundle,
 ): Promise<boolean> {
   const nothing = buildSelection(manifest, () => false);
@@ -170,21 +189,23 @@ async function sendBundle(
 ): Promise<Sent> {
   const files = selectedFiles(manifest, selection);
   const bytes = files.reduce((sum, { size }) => sum + size, 0);
-  let done = 0;
+  const show = progress.startTransfer(`Sending ${label}`);
+  let [readBytes, sentBytes] = [0, 0];
+  let isSent = false;
   const timer = setInterval(() => {
-    const part = pack === undefined ? `${formatByteSize(done)} of ` : '';
-    progress.show(
-      done < bytes
-        ? `Sending ${label} (${part}${formatByteSize(bytes)})`
-        : `Waiting until the bundle replicas have stored ${label}`,
-    );
+    if (isSent) progress.show(`Waiting until the bundle replicas have stored ${label}`);
+    else show({ bytes: sentBytes, fraction: readBytes / Math.max(bytes, 1) });
   }, 200);
   try {
     const packed = await pack?.(files);
     // A generator defers packing to the first read, so a rejected request leaves no work running.
     const chunks = (async function* () {
-      yield* packed ?? gzipFileStream(files, read, (count) => (done = count));
-      done = bytes;
+      const stream = packed ?? gzipFileStream(files, read, (count) => (readBytes = count));
+      for await (const chunk of stream) {
+        yield chunk;
+        sentBytes += chunk.length;
+      }
+      isSent = true;
     })();
     const stored = await client.putBundle(manifest, { selection, chunks }, { downloads, signal });
     return { ...stored, bytes, files };

@@ -12,6 +12,7 @@ import type { EndpointOptions } from './endpoint-option.ts';
 import { hostNameRefresher, hostNameUse } from './host-names.ts';
 import { apiTargetOfLogin, readLogin, selectedCluster } from './logins.ts';
 import type { TunnelOpener } from './logins.ts';
+import type { ManifestCache } from './manifest-cache.ts';
 import type { SshOptions } from './ssh-arguments.ts';
 import { openTunnel } from './tunnel.ts';
 import type { Tunnel } from './tunnel.ts';
@@ -56,11 +57,14 @@ export function createCommandContext(program: Command, given: Invocation): Comma
     const trace = (text: string) => terminal.printError(`DEBUG ${target.endpoint}: ${text}`);
     const settings = {
       user: userName(given.environment),
+      keepsConnections: true,
       ...(options.asDeployer !== undefined && { asDeployer: options.asDeployer }),
       ...(options.timeout !== undefined && { timeoutMs: options.timeout * 1000 }),
       ...(options.debug === true && { trace }),
     };
-    return createApiClient({ ...target, ...settings, ...through }, readNames);
+    const client = createApiClient({ ...target, ...settings, ...through }, readNames);
+    const isLocal = target.endpoint.startsWith('unix:') && host === undefined;
+    return isLocal ? client : withManifestCache(client, given);
   };
   return {
     ...given,
@@ -79,6 +83,30 @@ export function createCommandContext(program: Command, given: Invocation): Comma
     },
     connect: (options) =>
       options ? open(optionsOf(program, true)) : (connected ??= open(optionsOf(program))),
+  };
+}
+
+/** The cache's code is loaded on demand, because most commands need no manifest. */
+function withManifestCache(client: ApiClient, { environment }: Invocation): ApiClient {
+  let inUse: readonly string[] = [];
+  let loading: Promise<ManifestCache> | undefined;
+  const cache = () =>
+    (loading ??= import('./manifest-cache.ts').then(
+      (loaded) => new loaded.ManifestCache(client, environment),
+    ));
+  return {
+    ...client,
+    bundles: async () => {
+      const body = await client.bundles();
+      inUse = body.trees.filter(({ usedBy }) => usedBy.length > 0).map(({ digest }) => digest);
+      return body;
+    },
+    bundleManifest: async (digest, signal) => (await cache()).get(digest, inUse, signal),
+    putBundle: async (manifest, ...rest) => {
+      const stored = await client.putBundle(manifest, ...rest);
+      (await cache()).add(manifest);
+      return stored;
+    },
   };
 }
 

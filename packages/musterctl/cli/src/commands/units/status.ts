@@ -73,10 +73,14 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
     if (error instanceof ApiError && isUnavailableError(error)) await showOutage(terminal, client);
     throw error;
   });
-  const [projects, problems, dataBackups] = await Promise.all([
+  // The first request goes alone, so that an outage costs one timeout and one login through ssh.
+  const isText = output === 'text';
+  const [projects, problems, dataBackups, updates, known] = await Promise.all([
     client.projects().catch(nullIfUnsupported),
     client.problems().catch(nullIfUnsupported),
     client.dataBackups(),
+    isText ? client.updates().catch(nullIfUnsupported) : null,
+    isText ? client.machineNames().catch(() => null) : null,
   ]);
   const rollouts = projects?.projects.filter(({ state }) => state !== 'done') ?? [];
   const followed = (projects?.projects ?? []).flatMap(({ project, follows }) =>
@@ -97,9 +101,7 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
       ...(dataBackups.length > 0 && { dataBackups }),
     });
   } else {
-    const updates = await client.updates().catch(nullIfUnsupported);
     const logs = await fetchProblemLogs(client, withoutConsequences(problems?.causes ?? []));
-    const known = await client.machineNames().catch(() => null);
     // The list of problems has the refused units too.
     const shown = problems === null ? cluster : { ...cluster, problems: [] };
     const [heading = '', ...summary] = clusterStatusLines(shown, problems?.votes, known);
