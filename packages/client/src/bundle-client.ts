@@ -102,6 +102,12 @@ export function bundleClient(
      * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
     readBundle: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>
-      stream({ method: 'POST', path: pathOf(digest, '/read'), upload: [selection], signal, isReadOnly: true }),
+      stream({
+        method: 'POST',
+        path: pathOf(digest, '/read'),
+        upload: [selection],
+        signal,
+        isReadOnly: true,
+      }),
   };
 }

@@ -319,7 +319,10 @@ function mayRepeat(
 }
 
 /** Returns the body that is sent together with the headers, if there is one. */
-function immediateBody(options: TransportOptions, { body, upload }: HttpRequestSpec): Buffer | null {
+function immediateBody(
+  options: TransportOptions,
+  { body, upload }: HttpRequestSpec,
+): Buffer | null {
   if (body !== undefined) return Buffer.from(JSON.stringify(body));
   if (keptConnectionsOf(options) === null || !Array.isArray(upload)) return null;
   const size = upload.reduce((sum: number, piece: Uint8Array) => sum + piece.length, 0);
@@ -447,9 +450,7 @@ function requestOptions(
       ...(acceptEncoding === undefined ? {} : { 'Accept-Encoding': acceptEncoding }),
       ...(upload === undefined || body !== null ? {} : uploadHeaders),
       ...(upgrade === undefined ? {} : { Connection: 'Upgrade', Upgrade: upgrade }),
-      ...(body === null
-        ? {}
-        : { 'Content-Type': type, 'Content-Length': body.length }),
+      ...(body === null ? {} : { 'Content-Type': type, 'Content-Length': body.length }),
     },
   };
 }

@@ -114,8 +114,7 @@ export async function sendList<Body>(
   { req, res }: HttpExchange,
   text: JsonText<Body>,
 ): Promise<Sent<Body>> {
-  if (text.length <= largestPlainBytes)
-    return sendJsonText(res, 200, text);
+  if (text.length <= largestPlainBytes) return sendJsonText(res, 200, text);
   res.setHeader('Vary', 'Accept-Encoding');
   if (!acceptsGzip(req.headers['accept-encoding'] ?? '')) return sendJsonText(res, 200, text);
   const body = await getOrCreate(compressed, text, () => promisify(gzip)(text));
