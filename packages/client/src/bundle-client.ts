@@ -15,6 +15,27 @@ export interface BundleUploadOptions {
 /** Loaded lazily, because most commands of musterctl do not need it and start sooner without. */
 const bodies = () => import('./bundle-bodies.ts');
 
+/** Collects a small upload beforehand, so that it can be sent together with the headers. */
+async function uploadOf(
+  transport: TransportOptions,
+  manifest: Manifest,
+  files: BundleContentStream,
+) {
+  const { gzipManifest, encodeBundleUpload, uploadSize } = await bodies();
+  const pieces = encodeBundleUpload(await gzipManifest(manifest), files);
+  const isSmall =
+    keptConnectionsOf(transport) !== null && uploadSize(manifest, files) <= smallUploadBytes;
+  return isSmall ? [await collectBody(pieces)] : pieces;
+}
+
+function bundlePath(digest: Digest, rest: string, isLocal: boolean, downloads: readonly string[]) {
+  const query = [
+    ...(isLocal ? ['local=true'] : []),
+    ...(downloads.length > 0 ? [`downloads=${downloads.slice(0, 32).join(',')}`] : []),
+  ];
+  return `/v1/trees/${digest}${rest}${query.length > 0 ? '?' : ''}${query.join('&')}`;
+}
+
 /**
  * The part of `ApiClient` about the files that travel with units. If musterd is too old for them,
  * each method throws an {ApiError} with the code `older-version`.
@@ -36,13 +57,8 @@ export function bundleClient(
       explainAge(error);
     }
   }
-  const pathOf = (digest: Digest, rest: string, downloads: readonly string[] = []): string => {
-    const query = [
-      ...(isPeer ? ['local=true'] : []),
-      ...(downloads.length > 0 ? [`downloads=${downloads.slice(0, 32).join(',')}`] : []),
-    ];
-    return `/v1/trees/${digest}${rest}${query.length > 0 ? '?' : ''}${query.join('&')}`;
-  };
+  const pathOf = (digest: Digest, rest: string, downloads: readonly string[] = []): string =>
+    bundlePath(digest, rest, isPeer, downloads);
   return {
     bundles: () => call('GET /v1/trees').catch(explainAge),
     /**
@@ -88,11 +104,8 @@ export function bundleClient(
       { downloads, signal }: BundleUploadOptions = {},
     ) => {
       const path = pathOf(manifest.digest, '', downloads);
-      const { collectLimitedBody, gzipManifest, encodeBundleUpload, uploadSize } = await bodies();
-      const pieces = encodeBundleUpload(await gzipManifest(manifest), files);
-      const isSmall =
-        keptConnectionsOf(transport) !== null && uploadSize(manifest, files) <= smallUploadBytes;
-      const upload = isSmall ? [await collectBody(pieces)] : pieces;
+      const { collectLimitedBody } = await bodies();
+      const upload = await uploadOf(transport, manifest, files);
       const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));
       return parseJsonResponse<ResponseOf<'PUT /v1/trees/{digest}'>>(transport, answer.toString());
     },
