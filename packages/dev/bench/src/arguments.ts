@@ -15,6 +15,7 @@ const ownCases = [
   'files',
   'isolation',
   'join',
+  'link',
   'lost-leader',
   'lost-server',
   'move',

@@ -9,6 +9,7 @@ import { containerRows } from './containers.ts';
 import { buildRows } from './files/build-rows.ts';
 import { fileRows } from './files/file-rows.ts';
 import { isolationRows } from './isolation.ts';
+import { linkRows } from './link/link-rows.ts';
 import { lostLeaderRows, lostServerRows } from './lost-server.ts';
 import { moveDataRows } from './move-data.ts';
 import { nameOutageRows, nameRows } from './names.ts';
@@ -50,6 +51,7 @@ const measures: Record<OwnCase, (lab: Lab, add: AddRows, options: Arguments) => 
     ),
   isolation: isolationRows,
   join: setupRows,
+  link: linkRows,
   'lost-leader': (lab, add, { isQuick }) => lostLeaderRows(lab, { rounds: isQuick ? 3 : 30, add }),
   'lost-server': (lab, add, { isQuick }) => lostServerRows(lab, { rounds: isQuick ? 2 : 10, add }),
   move: moveDataRows,
@@ -82,7 +84,8 @@ export function describeOwnCase(name: OwnCase): string {
   if (['backup', 'build', 'files', 'lost-leader', 'lost-server'].includes(name)) {
     return `shape installed, musterd on Node ${packagedNode()}`;
   }
-  const shape =
-    name === 'join' || name === 'isolation' ? 'init and join without the .deb' : 'shape own-etcd';
+  const shape = ['isolation', 'join', 'link'].includes(name)
+    ? 'init and join without the .deb'
+    : 'shape own-etcd';
   return `${shape}, musterd on Node ${process.version}`;
 }
