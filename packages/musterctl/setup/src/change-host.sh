@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The steps of `musterctl setup` that change a host. Arguments: STEP [ARGUMENT...]
-# Needs apt.sh and restore-host.sh.
+# Needs apt.sh, receive-files.sh and restore-host.sh.
 set -eo pipefail
 
 readonly lock_file=/run/muster-setup.lock
@@ -21,18 +21,6 @@ run_ufw() {
     read -ra words <<<"$rule"
     ufw "${words[@]}"
   done
-}
-
-prepare_upload() {
-  # muster 0.4.0 used the second directory.
-  rm -rf "$work_directory" /var/cache/muster-setup
-  install -d -m 0755 "$work_directory"
-}
-
-upload() {
-  local name=$1
-  umask 022
-  cat >"$work_directory/$name"
 }
 
 is_empty_or_missing() {
@@ -56,11 +44,17 @@ note_unwanted_servers() {
 # Debian starts each server that it installs. A web server would take the ports of muster's proxy,
 # and clients would mistake a database for that of their project.
 clean_up_installation() {
-  local name
+  local status=$? name
   for name in "${unwanted_servers[@]}"; do
     systemctl disable --now "$name.service" &>/dev/null || true
   done
-  rm -rf "$work_directory"
+  if ((status == 0)); then
+    # muster 0.4.0 used the second directory.
+    rm -rf "$work_directory" /var/cache/muster-setup
+  else
+    # The received files stay for the next run.
+    find "$work_directory" -mindepth 1 -maxdepth 1 -type d -exec rm -rf {} + 2>/dev/null || true
+  fi
 }
 
 assemble_package() {
@@ -218,8 +212,8 @@ run_step() {
   shift
   case $step in
     ufw) run_ufw "$@" ;;
-    prepare-upload) prepare_upload ;;
-    upload) upload "$@" ;;
+    prepare-upload) prepare_upload "$work_directory" "$@" ;;
+    receive) receive_file "$work_directory/$1" "${@:2}" ;;
     install) install_packages "$@" ;;
     install-optional) install_optional_packages "$@" ;;
     upgrade) upgrade "$@" ;;

@@ -52,7 +52,7 @@ function encrypt(failingStep: string, isOn: boolean, calls: string[] = []) {
   };
   const first = { ...a, host: { read, change, destination: { shown: 'a' } } as Host };
   return tryEncryption({
-    context: { environment: {} },
+    context: { environment: {}, terminal: { isLive: false, progress() {}, printError() {} } },
     options: {},
     source: { version: '1', filesFor: () => new Map() },
     hosts: [first],

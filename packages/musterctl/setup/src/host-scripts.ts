@@ -2,6 +2,7 @@ import { resticScript, sftpScript } from '@muster/data';
 import aptScript from './apt.sh';
 import changeScript from './change-host.sh';
 import inspectScript from './inspect-host.sh';
+import receiveScript from './receive-files.sh';
 import restoreScript from './restore-host.sh';
 
 /** The steps of inspect-host.sh, with the minutes that each may take. */
@@ -13,6 +14,7 @@ const inspectMinutes = {
   'source-addresses': 2,
   'announce-id': 2,
   reach: 2,
+  'send-file': 60,
   'backup-contents': 2,
   'list-cluster-backups': 5,
   'list-snapshots': 5,
@@ -24,7 +26,7 @@ const inspectMinutes = {
 const changeMinutes = {
   ufw: 10,
   'prepare-upload': 5,
-  upload: 60,
+  receive: 60,
   install: 60,
   'install-optional': 60,
   upgrade: 60,
@@ -54,6 +56,6 @@ export const inspectHost: HostScript<InspectStep> = {
   minutes: inspectMinutes,
 };
 export const changeHost: HostScript<ChangeStep> = {
-  text: [sftpScript, aptScript, restoreScript, changeScript].join('\n'),
+  text: [sftpScript, aptScript, receiveScript, restoreScript, changeScript].join('\n'),
   minutes: changeMinutes,
 };

@@ -7,6 +7,7 @@ set -e
 readonly lock_file=/run/muster-setup.lock
 readonly pending_file=/var/lib/muster/setup-step
 readonly upgrade_file=/var/lib/muster/setup-upgrade
+readonly work_directory=/usr/lib/muster-setup
 
 # A step of an interrupted run may still be at work.
 wait_for_lock() {
@@ -203,6 +204,18 @@ reach() {
   wait
 }
 
+# Sends a file to another host's `receive_file`. Arguments: NAME OWN_ADDRESS ADDRESS PORT
+send_file() {
+  perl -MIO::Socket::IP -e '
+    my ($own, $address, $port) = @ARGV;
+    my %options = (LocalHost => $own, PeerHost => $address, PeerPort => $port, Timeout => 5);
+    my $socket = IO::Socket::IP->new(%options) or die "cannot connect: $@\n";
+    while (read STDIN, my $piece, 65536) {
+      alarm 60;
+      print $socket $piece or die "cannot send: $!\n";
+    }' "${@:2}" <"$work_directory/$1"
+}
+
 step=$1
 shift
 case $step in
@@ -213,6 +226,7 @@ case $step in
   source-addresses) source_addresses "$@" ;;
   announce-id) announce_id "$@" ;;
   reach) reach "$@" ;;
+  send-file) send_file "$@" ;;
   backup-contents) print_backup_contents ;;
   list-cluster-backups) list_cluster_backups ;;
   list-snapshots) list_snapshots ;;

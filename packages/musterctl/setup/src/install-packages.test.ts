@@ -12,7 +12,7 @@ function install(optionalPackages: string[], change: Host['change'], progress: s
     optionalPackages,
   };
   return installEverywhere({
-    context: { environment: {} },
+    context: { environment: {}, terminal: { isLive: false, progress() {}, printError() {} } },
     options: {},
     source: { version: '1', filesFor: () => new Map() },
     hosts: [plan as PlannedHost],

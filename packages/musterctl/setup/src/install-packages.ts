@@ -1,15 +1,22 @@
 import { forEachLimited, messageOf } from '@muster/core';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { Terminal } from '@muster/cli-base/output/terminal';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import type { StepReporter } from './host-steps.ts';
 import type { InstallationFiles } from './installation-files.ts';
 import type { PlannedHost } from './network.ts';
 import { dataMovePackage } from './plan.ts';
 import type { HostPlan } from './plan.ts';
+import { sendFiles } from './send-files.ts';
 import { HostError } from './ssh-host.ts';
 import type { Host } from './ssh-host.ts';
+import type { MachineAddress } from './ufw.ts';
 
 export interface Installation {
-  readonly context: { readonly environment: Readonly<Record<string, string | undefined>> };
+  readonly context: {
+    readonly environment: Readonly<Record<string, string | undefined>>;
+    readonly terminal: Pick<Terminal, 'isLive' | 'progress' | 'printError'>;
+  };
   readonly options: { readonly debianEtcd?: boolean };
   readonly source: Pick<InstallationFiles, 'version' | 'filesFor'>;
   readonly hosts: readonly PlannedHost[];
@@ -24,7 +31,6 @@ export interface LeftOutPackage {
 }
 
 interface InstallOptions {
-  readonly files: ReadonlyMap<string, Buffer>;
   readonly version: string;
   /** A Debian mirror to try before the host's own, or ''. */
   readonly mirror: string;
@@ -35,20 +41,29 @@ const missingEtcdStatus = 3;
 const progressIntervalMs = 5000;
 const progressPrefix = 'setup: ';
 
-/** Members come first and one at a time, so that no new host joins an older cluster. */
-export async function installEverywhere(installation: Installation): Promise<LeftOutPackage[]> {
+/**
+ * Members come first and one at a time, so that no new host joins an older cluster.
+ * @param addresses - where the hosts reach each other, to pass muster's package on
+ */
+export async function installEverywhere(
+  installation: Installation,
+  addresses: readonly MachineAddress[] = [],
+): Promise<LeftOutPackage[]> {
   const { context, options, source, hosts, step } = installation;
   const mirror = context.environment['DEBIAN_MIRROR'] ?? '';
   const how = { version: source.version, mirror, takesDebianEtcd: options.debianEtcd === true };
   const leftOut: LeftOutPackage[] = [];
 
+  const receivers = hosts.filter(({ installsMuster }) => installsMuster);
+  const progress = new TransferProgress(context.terminal);
+  await sendFiles(receivers, { source, addresses, step, progress });
+
   // An upgrade that has failed comes first, so that a second run does not take it to the next host.
   const due = hosts
     .toSorted((a, b) => Number(b.isUpgrading) - Number(a.isUpgrading))
     .map((plan) => {
-      const files = plan.installsMuster ? source.filesFor(plan.architecture) : new Map();
       const install = async (): Promise<void> => {
-        await installOn(plan.host, plan, { ...how, files }, step);
+        await installOn(plan.host, plan, how, step);
         leftOut.push(...(await installOptionalOn(plan, step)));
       };
       return { plan, install };
@@ -87,17 +102,11 @@ export function leftOutWarnings(
 async function installOn(
   host: Host,
   { member, installsMuster, packages, system }: HostPlan,
-  { files, version, mirror, takesDebianEtcd }: InstallOptions,
+  { version, mirror, takesDebianEtcd }: InstallOptions,
   step: StepReporter,
 ): Promise<void> {
   const names = [...(installsMuster ? [`muster ${version}`] : []), ...packages];
   if (names.length === 0) return;
-
-  if (installsMuster) {
-    step(host, 'sending muster');
-    await host.change('prepare-upload');
-    for (const [name, input] of files) await host.change('upload', { args: [name], input });
-  }
 
   const args = [
     installsMuster ? version : '',

@@ -11,6 +11,7 @@ import { installEverywhere, leftOutWarnings } from './install-packages.ts';
 import type { LeftOutPackage } from './install-packages.ts';
 import type { InstallationFiles } from './installation-files.ts';
 import { readLatestSnapshots } from './latest-snapshots.ts';
+import { machinesAt } from './network.ts';
 import { dividePackages, refuse } from './plan.ts';
 import type { ClusterFacts } from './plan.ts';
 import { probeHost } from './probe.ts';
@@ -62,7 +63,7 @@ export async function restoreCluster(
   if (begun === null && setup.first.member !== null) return reportFinishedRestore(setup);
 
   const { address } = await confirmPlanAndOpenNetwork(setup);
-  const leftOut = await installEverywhere(setup);
+  const leftOut = await installEverywhere(setup, machinesAt(setup, address));
   const plan = await (begun === null ? fetchAndConfirm(setup) : showPlan(setup, begun));
   leftOut.push(...(await installPackagesOf(plan.contents, setup)));
 

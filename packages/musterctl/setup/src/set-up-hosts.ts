@@ -87,7 +87,7 @@ export async function setUpHosts(
 ): Promise<void> {
   const setup = await prepareSetup(context, connected, source, options);
   const network = await confirmPlanAndOpenNetwork(setup);
-  const leftOut = await installEverywhere(setup);
+  const leftOut = await installEverywhere(setup, machinesAt(setup, network.address));
 
   const outcome = await formCluster(setup, network).finally(() =>
     warn(context, leftOutWarnings(leftOut, setup.hosts)),

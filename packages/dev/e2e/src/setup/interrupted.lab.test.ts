@@ -93,7 +93,8 @@ test('a newer package upgrades the members in turn, and a new host joins', async
   const said = await laptop.sh(
     `musterctl setup --yes --package ${laptop.directory}/newer.deb m3 m2 m1`,
   );
-  expect(said).toMatch(/m2: installing[^]*m1: sending[^]*m3: joining as a server/);
+  expect(said).toMatch(/m2: installing[^]*m1: installing[^]*m3: joining as a server/);
+  expect(said.match(/^m\d: sending muster$/gm)).toEqual(['m2: sending muster']);
   expect(said).toMatch(/m3: installing .*nodejs[^]*m3: joining/);
   expect(await pids()).toEqual(before);
   expect(await lab.sh(1, 'dpkg-query -W muster; ls /usr/lib/muster')).toMatch(

@@ -72,6 +72,7 @@ test('three commands lead to a page over HTTPS, on hosts whose ufw admits only s
   );
   expect(said).toMatch(/Add these rules to ufw[^]*Make these changes[^]*The cluster is ready/);
   expect(said).not.toMatch(/muster1_|warning/);
+  expect(said.match(/m\d: sending muster\b(?!\.)/g)).toEqual(['m1: sending muster']);
   expect(said).toContain('ufw allow from 192.168.78.1');
   expect(await lab.sh(2, 'ufw show added')).not.toContain('192.168.78.1');
   await laptop.sh(`mkdir notes; cd notes; git init -q . || true; echo '{}' >package.json

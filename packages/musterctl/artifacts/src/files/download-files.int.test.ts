@@ -169,11 +169,13 @@ describe('a URL', () => {
 
   test('shows its progress on a terminal, and ends at Ctrl-C', async () => {
     answer = (_, response) => {
+      response.writeHead(200, { 'content-length': 10 * 1024 ** 2 });
       const timer = setInterval(() => response.write(Buffer.alloc(1024)), 20);
       response.on('close', () => clearInterval(timer));
     };
     const running = new Following(current(), ['submit', at('a.service')], true, env);
     await running.until(`Downloading ${base}/shop.tgz (`);
+    await running.until(' of 10M, ');
     expect(await running.interrupt()).toBe(130);
     expect(readdirSync(at('tmp'))).toEqual([]);
   });

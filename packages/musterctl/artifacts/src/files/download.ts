@@ -1,5 +1,7 @@
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
+import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { formatBytes } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
@@ -28,6 +30,8 @@ interface Download {
 const curlOptions = [
   ['--proto', '=https', '--proto-redir', '=https', '--location', '--globoff'],
   ['--fail', '--silent', '--show-error'],
+  // Only this shows the size of the response while it arrives.
+  ['--verbose'],
   // These options override ~/.curlrc, which could add to the output or redirect it to a file.
   ['--output', '-', '--write-out', '%{stderr}%{http_code}'],
   // Time out on a stalled server instead of hanging forever.
@@ -53,10 +57,8 @@ export async function download(
     stdio: ['ignore', 'pipe', 'pipe'],
     signal,
   });
-  let errors = '';
-  child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    errors = (errors + text).slice(0, 4096);
-  });
+  const said = readCurlMessages(child.stderr);
+  const report = progress.startTransfer(`Downloading ${label}`);
   const ended = new Promise<Error | number | null>((resolve) => {
     child.on('error', resolve).on('close', resolve);
   });
@@ -68,14 +70,14 @@ export async function download(
       }
       hash.update(piece);
       spool.append(piece);
-      if (progress.isDue)
-        progress.show(`Downloading ${label} (${formatBytes(spool.size - offset)})`);
+      report({ bytes: spool.size - offset, total: said.contentLength });
     }
   } catch (error) {
     child.kill();
     throw error;
   }
   const end = await ended;
+  const { errors } = said;
   signal?.throwIfAborted();
   // Retry on HTTP 5xx (status 22, no output yet). curl's --retry could duplicate partial output.
   if (end === 22 && /^5\d\d$/m.test(errors) && attempt < maxAttempts) {
@@ -86,6 +88,22 @@ export async function download(
     throw new FileSourceError(`cannot download ${label}: ${reasonOf(end, errors, isUntrusted)}`);
   const size = spool.size - offset;
   return { sha256: hash.digest('hex'), size, read: (buffer) => spool.read(offset, size, buffer) };
+}
+
+/** Fills the result as lines arrive. The verbose lines are dropped, because they contain logins. */
+function readCurlMessages(stderr: Readable) {
+  const said: { errors: string; contentLength: number | undefined } = {
+    errors: '',
+    contentLength: undefined,
+  };
+  createInterface({ input: stderr }).on('line', (line) => {
+    const length = /^< content-length: *(\d+)/i.exec(line)?.[1];
+    if (length !== undefined) said.contentLength = Number(length);
+    // A redirect is followed by another response.
+    else if (line.startsWith('< HTTP/')) said.contentLength = undefined;
+    else if (/^(?:curl: |\d+$)/.test(line)) said.errors = `${said.errors}${line}\n`.slice(0, 4096);
+  });
+  return said;
 }
 
 function reasonOf(end: Error | number | null, errors: string, isUntrusted: boolean): string {
