@@ -110,9 +110,11 @@ async function copy(
     // Only the receiver's checksum says whether the copy has worked.
     sent ??= sender.host.read('send-file', { args: [file.name, from, to, port] }).catch(() => null);
   };
-  await receiver.host
-    .change('receive', { args: [...receiveArguments(file), to, from], onLine })
-    .finally(() => sent);
+  try {
+    await receiver.host.change('receive', { args: [...receiveArguments(file), to, from], onLine });
+  } finally {
+    await sent;
+  }
 }
 
 function receiveArguments({ name, sha256, content }: PackageFile): string[] {
