@@ -31,12 +31,13 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   trust: { packages: `${core} protocol`, libraries: '@peculiar/x509 reflect-metadata' },
   client: { packages: `${core} protocol trust` },
   files: { packages: core, libraries: 'ignore tar/*' },
+  builds: { packages: `${core} client protocol` },
   'cluster-backup': { packages: `${core} files`, libraries: 'age-encryption tar/header' },
   data: { packages: `${core} agent client protocol systemd` },
 
   // The rest of musterd. Only daemon imports api: the other packages call control directly.
   control: {
-    packages: `${core} client data files files/* protocol protocol/schemas/* trust`,
+    packages: `${core} builds/* client data files files/* protocol protocol/schemas/* trust`,
     libraries: '@sinclair/typebox @sinclair/typebox/*',
   },
   api: {
@@ -80,7 +81,7 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
     libraries: 'commander yaml',
   },
   artifacts: {
-    packages: `${core} cli-base/* client files files/* project-files protocol`,
+    packages: `${core} builds/* cli-base/* client files files/* project-files protocol`,
     libraries: 'commander diff',
   },
   'new-project': {
@@ -88,7 +89,7 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
     libraries: 'diff',
   },
   deploy: {
-    packages: `${core} artifacts/* cli-base/* client files/* new-project/* project-files
+    packages: `${core} artifacts/* builds/* cli-base/* client files/* new-project/* project-files
       project-files/read-compose protocol`,
     libraries: 'commander ignore',
   },

@@ -14,6 +14,7 @@ const order: Readonly<Record<string, string>> = {
     'collections hosts constraints model selection placement moves rolling-updates turns surge liveness rollouts reboots os-packages addresses routes timers files restores planner explain leader',
   protocol: 'schemas',
   files: 'stream disk store sources',
+  builds: '',
   'cluster-backup': '',
   control:
     'common access render limits firewall routes credentials files rolling-updates units projects previews machines use updates backups runs builds data cluster problems',

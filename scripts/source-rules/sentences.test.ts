@@ -13,7 +13,7 @@ const otherTexts: Exceptions = {
   'cli/commands/units/status.ts': [1, "systemctl's output"],
   'cli-base/progress/invocation-log.ts': [2, 'the output of Node.js after a crash'],
   'cli-base/progress/log-hints.ts': [2, "the errors of users' programs"],
-  'artifacts/builds/build-messages.ts': [1, 'the output of Node.js after a crash'],
+  'builds/build-messages.ts': [1, 'the output of Node.js after a crash'],
   'new-project/detect-stack.ts': [1, "an application's start command"],
   'new-project/frameworks.ts': [4, "an application's start command"],
   'new-project/read-nextjs.ts': [2, "an application's start command"],

@@ -34,8 +34,6 @@ export interface ApiServerOptions extends Omit<ControlContext, 'peers'> {
   readonly log: Log;
   /** Number of rows on a page of a list in fleet's API, 1 to 65,535. Default: 100. */
   readonly fleetTokenLimit?: number;
-  /** Writes one line for each change and each refusal. */
-  readonly audit?: (fields: object) => void;
   readonly observer?: ApiMetricsObserver;
   /**
    * Returns why the cluster refuses this machine, or null. While it is refused, the server only
@@ -83,11 +81,11 @@ const localPaths: ReadonlySet<string> = new Set(['/v1/version', '/v1/servers', '
 
 /** @throws {InvalidInputError} when `fleetTokenLimit` is out of range */
 export function createApiServer(given: ApiServerOptions): ApiServer {
-  const options = { peers: createPeers(null), ...given };
+  const closing = new AbortController();
+  const options = { peers: createPeers(null), ...given, closing: closing.signal };
   const { log, self, clock, access = null, fleetTokenLimit: tokenLimit = 100 } = options;
   const routes = createApiRoutes(options);
   const bodies = new BodyMemoryLimit();
-  const closing = new AbortController();
   // Each request adds a listener, and Node would warn about more than 10 of them.
   setMaxListeners(0, closing.signal);
   const fleet = new FleetApi({ ...options, tokenLimit, signal: closing.signal });

@@ -8,6 +8,7 @@ export {
   isDigest,
   symlinkLeavesBundle,
   makeManifest,
+  makeManifestInSteps,
   parseManifest,
   bundleLimits,
 } from './files/manifest.ts';

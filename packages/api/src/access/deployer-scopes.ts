@@ -7,7 +7,7 @@ import {
   bundleDigestsOfProject,
   wasUnitOnMachine,
 } from '@muster/control/access/deployer-rights';
-import { budgetBytesPerWrite, DeployerWriteBudgets } from '@muster/control/access/hourly-budgets';
+import { budgetBytesPerWrite, deployerBudgetsOf } from '@muster/control/access/hourly-budgets';
 import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { checkedPreviewLimits, storePreviewLimits } from '@muster/control/limits/write-limits';
@@ -67,11 +67,11 @@ const scopes: Readonly<Record<ProjectNameSource, Scope>> = {
  */
 export class DeployerGate {
   readonly #units: UnitRegistry;
-  readonly #budgets: DeployerWriteBudgets;
+  readonly #budgets: ReturnType<typeof deployerBudgetsOf>;
 
-  constructor({ units, clock }: ControlContext) {
-    this.#units = units;
-    this.#budgets = new DeployerWriteBudgets(clock);
+  constructor(context: ControlContext) {
+    this.#units = context.units;
+    this.#budgets = deployerBudgetsOf(context);
   }
 
   /** Returns the exchange with the project's budget. @throws {RequestError} 403 or 429 */
@@ -106,7 +106,11 @@ export class DeployerGate {
       // A secret or a build may come before the first apply of a preview.
       if (!isRetreating) await storePreviewLimits(this.#units, project);
     }
-    return { ...exchange, caller: { ...caller, project }, budget };
+    return {
+      ...exchange,
+      caller: { ...caller, project, ...(isForPreview && { pool: own }) },
+      budget,
+    };
   }
 }
 

@@ -1,9 +1,20 @@
 import { loadBuilder, readBuildLimits } from '@muster/control/builds/load-builder';
+import type { ControlContext } from '@muster/control/common/context';
+import type { BuildCaller } from '@muster/protocol';
 import { builderRequest } from '@muster/protocol/schemas/build-schemas';
+import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { readValidJson } from '../v1/check-body.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 import { projectInPath } from '../v1/read-request.ts';
+
+/** Returns the identity with which this or another server works for the sender of a request. */
+export function buildCallerOf(exchange: HttpExchange, context: ControlContext): BuildCaller {
+  const { name, certificate, project, pool } = exchange.caller;
+  const { by } = writeContextOf(exchange, context).origin;
+  const generation = certificate?.generation ?? null;
+  return { name, by, generation, deployerOf: pool ?? project ?? null };
+}
 
 export const buildOperations = defineOperations({
   '/v1/projects/{project}/build-limits': {

@@ -14,6 +14,8 @@ export interface Caller {
   readonly certificate: ClientCertificate | null;
   /** The project of a deployer. `AccessGate.identify` fills it in. */
   readonly project?: string;
+  /** The pool of previews, if its deployer acts for the preview `project` in this request. */
+  readonly pool?: string;
   /** The project whose journals a reader may read, or `allProjects`. It is filled in likewise. */
   readonly logs?: string;
 }

@@ -1,5 +1,6 @@
 import { formatBytes } from '@muster/core';
 import type { Clock } from '@muster/core';
+import { perServer } from '../common/context.ts';
 import type { ProjectByteBudget } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 
@@ -21,7 +22,7 @@ const stores = {
  * Limits the bytes that a project's deployers write per hour, so that they cannot fill etcd or the
  * bundle replicas. An hour begins with the first write. Each musterd counts on its own, in memory.
  */
-export class DeployerWriteBudgets {
+class DeployerWriteBudgets {
   readonly #clock: Clock;
   readonly #hours = new Map<string, { readonly endsAt: number; readonly spent: number }>();
 
@@ -48,6 +49,8 @@ export class DeployerWriteBudgets {
     throw new RequestError('over-budget', message, { retryAfterSeconds: seconds });
   }
 }
+
+export const deployerBudgetsOf = perServer(({ clock }) => new DeployerWriteBudgets(clock));
 
 /** Each entry is charged this much, because it takes disk space even if its content is known. */
 export const budgetBytesPerBundleEntry = 256;

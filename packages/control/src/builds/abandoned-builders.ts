@@ -3,10 +3,10 @@ import type { ClockAndLog, ClusterSnapshot, ClusterView, UnitRegistry } from '@m
 import { builderProjectOf, maxBuilderLoadMs } from '@muster/core/confinement';
 import { destroyUnits } from '../units/destroy-units.ts';
 
-/** musterctl starts its run and destroys the builder as soon as the machine has loaded it. */
+/** The driver of a build starts its run and destroys the builder as soon as the machine has loaded it. */
 const maxUnusedMs = 60_000;
 
-/** Destroys the builders of a musterctl that has died before their runs began, while this musterd leads. */
+/** Destroys the builders whose driver has died before their runs began, while this musterd leads. */
 export function destroyAbandonedBuilders(
   { units, clock, log }: ClockAndLog & { readonly units: UnitRegistry },
   view: Pick<ClusterView, 'snapshot'>,

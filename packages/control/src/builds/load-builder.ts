@@ -1,14 +1,14 @@
+import { builderFileOf } from '@muster/builds/run-builder';
 import { ConflictError, formatBytes, NotFoundError, variableProblem } from '@muster/core';
-import type { ClusterSnapshot, Origin, UnitOption, UnitRegistry } from '@muster/core';
+import type { ClusterSnapshot, Origin, UnitRegistry } from '@muster/core';
 import {
   builderName,
   builderProjectOf,
-  builderUnitText,
   isolationMismatch,
   projectMachineMismatch,
 } from '@muster/core/confinement';
 import type { ProjectLimits } from '@muster/core/confinement';
-import { pathBelow, xFilesSectionName } from '@muster/core/files';
+import { pathBelow } from '@muster/core/files';
 import type { BuilderRequest, BuildLimitsBody } from '@muster/protocol';
 import { mergedMetadata } from '@muster/protocol/schemas/metadata';
 import { quoted } from '@muster/protocol/schemas/quoted';
@@ -47,13 +47,8 @@ export async function loadBuilder(
   const problem = limitsProblem(snapshot, limits, request) ?? contentProblem(request);
   if (problem !== null) throw new RequestError('refused', problem);
 
-  const { id, machine, memoryBytes, hiddenVariables = null } = request;
-  const files = request.files.flatMap(({ digest, destination }): UnitOption[] => [
-    { section: 'X-Fleet', name: 'Files', value: `input:${destination}` },
-    { section: xFilesSectionName, name: 'Tree', value: `sha256:${digest}:${destination}` },
-  ]);
-  const settings = { project, machine: { id: machine }, memoryBytes, files, hiddenVariables };
-  const file = builderUnitText(settings, limits);
+  const { id, hiddenVariables = null } = request;
+  const file = builderFileOf(project, request, limits);
   writer.budget?.spend('etcd', budgetBytesForUnits(1, [file]));
 
   if (hiddenVariables !== null) await storePoolVariables(writer, project);

@@ -5,6 +5,7 @@ import type {
   EtcdMemberProber,
   ExecRunner,
   ImageInspector,
+  Log,
   Machine,
   Origin,
   PlacementExplainer,
@@ -159,6 +160,13 @@ export interface ControlContext extends PeerContext {
   readonly testNotify?: SendTestAlert;
   /** Renders `/metrics`. If absent, that path does not exist. */
   readonly metrics?: PrometheusExporter;
+
+  // These are for work that outlives its request.
+  readonly log?: Log;
+  /** Writes one line for each change and each refusal. */
+  readonly audit?: (fields: object) => void;
+  /** Aborts when the API server closes. */
+  readonly closing?: AbortSignal;
 }
 
 /**

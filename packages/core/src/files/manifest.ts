@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { hash } from 'node:crypto';
+import { createHash, hash } from 'node:crypto';
 import type { Digest, BundleSize } from '../model/bundle.ts';
 import { InvalidInputError, tryOrNull } from '../runtime/errors.ts';
 
@@ -37,6 +37,7 @@ export interface Manifest extends BundleSize {
 }
 
 const heading = 'muster tree 1\n';
+const entriesPerStep = 2048;
 /** A fast path that matches the canonical line of a file whose path needs no escapes. */
 const plainFileLine = /\["([fx])","([ !#-[\]-\uffff]*)",(0|[1-9]\d{0,14}),"([0-9a-f]{64})"\]\n/y;
 /** A cache, as one transfer reads a manifest several times and a large one takes 1 s to parse. */
@@ -51,9 +52,39 @@ export function isDigest(text: string): boolean {
  * @throws {InvalidInputError} with a sentence that names the path inside the bundle
  */
 export function makeManifest(entries: readonly ManifestEntry[]): Manifest {
-  const sorted = entries.toSorted((a, b) => comparePaths(a.path, b.path));
+  const sorted = entries.toSorted(byPath);
   const encoded = Buffer.from(heading + sorted.map(lineOf).join(''));
   return checked(sorted, encoded, hash('sha256', encoded));
+}
+
+/** Like `makeManifest`, but yields after each short step, so that the caller can do other work. */
+export function* makeManifestInSteps(entries: readonly ManifestEntry[]): Generator<void, Manifest> {
+  const sorted = yield* sortInSteps(entries);
+  const pieces = [Buffer.from(heading)];
+  const sum = createHash('sha256').update(heading);
+  for (let at = 0; at < sorted.length; at += entriesPerStep) {
+    const lines = sorted.slice(at, at + entriesPerStep).map(lineOf);
+    const piece = Buffer.from(lines.join(''));
+    sum.update(piece);
+    pieces.push(piece);
+    yield;
+  }
+  return yield* checkInSteps(sorted, Buffer.concat(pieces), sum.digest('hex'));
+}
+
+/** A merge sort. The built-in sort merges two sorted halves in linear time. */
+function* sortInSteps(entries: readonly ManifestEntry[]): Generator<void, ManifestEntry[]> {
+  yield;
+  if (entries.length <= entriesPerStep) return entries.toSorted(byPath);
+  const middle = entries.length >> 1;
+  const first = yield* sortInSteps(entries.slice(0, middle));
+  const second = yield* sortInSteps(entries.slice(middle));
+  yield;
+  return first.concat(second).sort(byPath);
+}
+
+function byPath(a: ManifestEntry, b: ManifestEntry): number {
+  return comparePaths(a.path, b.path);
 }
 
 /**
@@ -125,6 +156,15 @@ function entryOf(line: string, index: number): ManifestEntry {
 }
 
 function checked(entries: readonly ManifestEntry[], encoded: Uint8Array, digest: Digest): Manifest {
+  const steps = checkInSteps(entries, encoded, digest);
+  for (let step = steps.next(); ; step = steps.next()) if (step.done === true) return step.value;
+}
+
+function* checkInSteps(
+  entries: readonly ManifestEntry[],
+  encoded: Uint8Array,
+  digest: Digest,
+): Generator<void, Manifest> {
   const [top] = entries;
   if (entries.length > bundleLimits.entries)
     refuse(`it has more than ${bundleLimits.entries} entries`);
@@ -132,8 +172,10 @@ function checked(entries: readonly ManifestEntry[], encoded: Uint8Array, digest:
   if (top?.path !== '' || top.type === 'link') refuse('it begins with neither a folder nor a file');
   const folders = new Set<string>();
   let previous: string | null = null;
-  let [bytes, files] = [0, 0];
+  let [bytes, files, seen] = [0, 0, 0];
   for (const entry of entries) {
+    seen += 1;
+    if (seen % entriesPerStep === 0) yield;
     const problem =
       (previous === null ? null : pathProblem(entry.path, previous, folders)) ??
       contentProblem(entry);

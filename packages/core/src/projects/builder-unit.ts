@@ -82,7 +82,7 @@ export function builderUnitText(settings: BuilderSettings, limits?: ProjectLimit
     ...(confinement ?? []),
     '[X-Fleet]',
     `MachineID=${machine.id}`,
-    // musterctl has checked that there is room. A builder that is left behind must not hold any.
+    // The machine was chosen for its room. A builder that is left behind must not hold any.
     'MemoryReservation=0',
     ...(limits ? ['CPUReservation=0'] : []),
   ];

@@ -1,9 +1,18 @@
 import * as Type from '@sinclair/typebox';
 import { bundleDigest } from './bundle-schemas.ts';
 import { machineId } from './requests.ts';
-import { namedObject, namedRequest, strictObject, stringList, uint } from './schema.ts';
+import {
+  namedObject,
+  namedRequest,
+  nullable,
+  nullableString,
+  nullableUint,
+  strictObject,
+  stringList,
+  uint,
+} from './schema.ts';
 
-/** The schemas for the builds of a project with limits. */
+/** The schemas for builds. */
 
 export const buildLimitsResponse = namedObject('BuildLimits', {
   machines: stringList('The ids of the present machines on which the project may build.'),
@@ -28,3 +37,83 @@ export const builderRequest = namedRequest('BuilderRequest', {
 });
 
 export const builderResponse = namedObject('Builder', { revision: uint() });
+
+const text = (description: string, maxLength = 4096) =>
+  Type.String({
+    description,
+    maxLength,
+    pattern: '^[^\\u0000]*$',
+    fault: () => 'must be a text without NUL, and not too long',
+  });
+const names = (description: string) =>
+  Type.Array(text('A name.'), { description, maxItems: 10_000 });
+
+export const buildJob = strictObject(
+  {
+    architecture: text('The architecture of the machine that builds.'),
+    command: text('A line for `sh -ec`.', 256 * 1024),
+    files: Type.Array(
+      strictObject({
+        digest: bundleDigest,
+        destination: Type.String({
+          pattern: '^[/%][^\\u0000-\\u001f]*$',
+          fault: () => 'must be an absolute path',
+        }),
+      }),
+      {
+        description:
+          'The stored bundles that the build sees. The sources are at `/srv/muster-sources`.',
+        maxItems: 256,
+      },
+    ),
+    variablePatterns: names('The `variables:` of muster.yaml.'),
+    variables: strictObject(
+      {
+        passed: names('The variables that match a pattern.'),
+        hidden: names('The others, unless none matches.'),
+        fingerprint: nullableString('That of the passed variables, or null if there are none.'),
+      },
+      {
+        description:
+          'The variables from which the keys were computed. The build fails if they have changed.',
+      },
+    ),
+    memoryBytes: nullable(uint({ minimum: 1024 ** 2 }), {
+      description: 'The memory limit. With null, it depends on the machine.',
+    }),
+    timeoutMs: uint({ minimum: 1000, maximum: 24 * 3600_000 }),
+    rebuild: Type.Boolean({
+      description: 'Starts a new build with an empty cache, whatever is stored or running.',
+    }),
+    outputs: Type.Array(
+      strictObject({
+        key: bundleDigest,
+        path: text("A path in the build's working directory, which itself is the empty text."),
+        label: text('The name of the output in messages.'),
+      }),
+      {
+        description: 'What is stored after the build, and under which download keys.',
+        minItems: 1,
+        maxItems: 1000,
+      },
+    ),
+    unusableDigests: Type.Array(bundleDigest, {
+      description: 'Stored bundles that do not count as an output, although they have its key.',
+      maxItems: 1000,
+    }),
+  },
+  { title: 'BuildJob' },
+);
+
+export const builtOutput = namedObject('BuiltOutput', {
+  key: Type.String(),
+  digest: Type.String(),
+  downloads: stringList('The download keys with which the bundle is stored.'),
+});
+
+export const buildCaller = namedRequest('BuildCaller', {
+  name: Type.String({ description: 'The name in the certificate, or the claimed one.' }),
+  by: Type.String({ description: 'The name for events.' }),
+  generation: nullableUint('That of the certificate, if there is one.'),
+  deployerOf: nullableString('The project or pool of a deployer, and null for an admin.'),
+});

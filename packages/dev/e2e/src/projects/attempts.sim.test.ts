@@ -15,7 +15,7 @@ import {
   isCoveredByCommit,
   readCommitFacts,
 } from '../../../../alerts/src/failed-commits.ts';
-import { BuildInterruptedError } from '../../../../musterctl/artifacts/src/builds/build-interrupted.ts';
+import { BuildInterruptedError } from '../../../../builds/src/build-interrupted.ts';
 import type { Terminal } from '../../../../musterctl/cli-base/src/output/terminal.ts';
 import { AttemptRecorder } from '../../../../musterctl/deploy/src/sync/attempt-recorder.ts';
 import { ProjectCluster, service } from './project-cluster.ts';

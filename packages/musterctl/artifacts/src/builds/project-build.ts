@@ -1,11 +1,25 @@
 import { hash } from 'node:crypto';
+import { BuildInterruptedError } from '@muster/builds/build-interrupted';
+import { noVariables, readBuildVariables } from '@muster/builds/build-variables';
+import type { BuildVariables } from '@muster/builds/build-variables';
+import { hashesOf, osReleaseMark } from '@muster/builds/output-marks';
+import type { BuildOutput } from '@muster/builds/read-output';
+import { runBuild } from '@muster/builds/run-build';
+import { sourcesMountPoint } from '@muster/builds/run-builder';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, getOrCreate, serializeUnitFile } from '@muster/core';
-import { bundleLineFor, bundlesNamedIn, readFileSources } from '@muster/core/files';
+import {
+  bundleLineFor,
+  bundlesNamedIn,
+  fileSourceName,
+  readFileSources,
+  sourcesForArchitecture,
+  sourcesWithDigests,
+} from '@muster/core/files';
 import type { Digest, FileSource } from '@muster/core/files';
 import { DirectoryError } from '@muster/project-files';
 import type { BuildSettings, DirectoryProblem, DirectoryUnit } from '@muster/project-files';
-import type { MachineBody } from '@muster/protocol';
+import type { BuildJob, BuiltOutput, MachineBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { FileSourceError } from '../files/local-bundle.ts';
@@ -17,12 +31,7 @@ import { nullIfForbidden } from '../files/upload-bundles.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { readBuildSources } from './build-sources.ts';
 import type { BuildSources } from './build-sources.ts';
-import { noVariables, readBuildVariables } from './build-variables.ts';
-import type { BuildVariables } from './build-variables.ts';
-import { hashesOf, osReleaseMark } from './output-marks.ts';
-import type { BuildOutput } from './read-output.ts';
-import { runBuild } from './run-build.ts';
-import { sourcesMountPoint } from './run-builder.ts';
+import { clientBuildHost, storeQuietly, terminalReporter } from './client-build-host.ts';
 
 export interface BuildRequest {
   /** The project, with the prefix of its environment. */
@@ -153,21 +162,54 @@ export class ProjectBuild implements BuildOutputs {
   async run(signal: AbortSignal): Promise<void> {
     const client = this.#options.connect?.();
     if (client === undefined) throw new Error('a build needs a cluster');
-    const { project, settings, rebuild } = this.#request;
-    const context = { client, signal, terminal: this.#terminal, uploads: this.#options.terminal };
-    const variables = (await this.#readVariables(client)) ?? noVariables;
+    const { project } = this.#request;
+    const { terminal } = this.#options;
+    const context = { project, signal, reporter: terminalReporter(this.#terminal) };
     try {
       for (const architecture of new Set(this.unbuilt.values())) {
-        const outputs = this.#outputs.get(architecture) ?? new Map();
-        const inputs = await this.#builderFiles(architecture);
-        const job = { project, architecture, settings, variables, rebuild, outputs, ...inputs };
-        for (const [key, bundle] of await runBuild(context, job)) this.#built.set(key, bundle);
+        const { files, inputs } = await this.#builderFiles(architecture);
+        const job = { ...(await this.#jobFor(client, architecture)), files };
+        await storeQuietly({ client, terminal, signal }, inputs);
+        const outputs = await runBuild(
+          { ...context, host: clientBuildHost(client, terminal) },
+          job,
+        );
+        await Promise.all(outputs.map((output) => this.#fetchBuilt(output)));
       }
     } catch (cause) {
       if (!(cause instanceof FileSourceError)) throw cause;
       throw new CommandFailedError(escapeControls(cause.message), { cause });
     }
     this.unbuilt.clear();
+  }
+
+  async #jobFor(client: ApiClient, architecture: string): Promise<Omit<BuildJob, 'files'>> {
+    const { settings, rebuild } = this.#request;
+    const { command, memoryBytes, timeoutMs, variables: variablePatterns } = settings;
+    const variables = (await this.#readVariables(client)) ?? noVariables;
+    const byKey = this.#outputs.get(architecture) ?? new Map<string, BuildOutput>();
+    const outputs = [...byKey].map(([key, output]) => ({ key, ...output }));
+    const unusableDigests = (await this.#reader.storedBundles())
+      .filter((bundle) => hashesOf(bundle).some((key) => byKey.has(key)))
+      .map(({ digest }) => digest);
+    const limits = { memoryBytes, timeoutMs };
+    const inputs = { architecture, command, variablePatterns, variables };
+    return { ...inputs, ...limits, rebuild, outputs, unusableDigests };
+  }
+
+  async #fetchBuilt({ key, digest, downloads }: BuiltOutput): Promise<void> {
+    // An earlier search may have found this very bundle unreadable.
+    if ((await this.#fetched.get(digest)) === null) this.#fetched.delete(digest);
+    const bundle = await this.#fetch(digest, 'the output');
+    if (bundle === null)
+      throw new BuildInterruptedError(
+        'the output of the build is not stored any more: apply again',
+      );
+    this.#built.set(key, { ...bundle, downloads });
+  }
+
+  #fetch(digest: Digest, label: string): Promise<LocalBundle | null> {
+    return getOrCreate(this.#fetched, digest, () => this.#reader.storedBundle(digest, label));
   }
 
   /** Works out which output a source names. Null without a cluster or readable sources. */
@@ -229,8 +271,15 @@ export class ProjectBuild implements BuildOutputs {
     const digests = readFileSources({ options: [line] }).sources.map((source) =>
       bundleLineFor({ ...source, digest: bundle.manifest.digest }),
     );
+    const all = sourcesWithDigests({ options: [...tools.options, line, ...digests] });
+    const sources = all && sourcesForArchitecture(all, architecture);
+    const isTaken = (each: FileSource): boolean => each.destination === sourcesMountPoint;
+    if (sources === null || readFileSources(tools).sources.some(isTaken))
+      throw new CommandFailedError(
+        `"files:" under "build:" cannot use ${sourcesMountPoint}: choose another destination`,
+      );
     return {
-      files: [...tools.options, line, ...digests],
+      files: sources.map((each) => ({ digest: each.digest, destination: fileSourceName(each) })),
       inputs: [...binder.bundles.values(), bundle],
     };
   }
@@ -285,8 +334,7 @@ export class ProjectBuild implements BuildOutputs {
       if (running.length > 0 || found.length > 1) found = running;
     }
     const digest = found[0]?.digest;
-    if (digest === undefined) return null;
-    return getOrCreate(this.#fetched, digest, () => this.#reader.storedBundle(digest, label));
+    return digest === undefined ? null : this.#fetch(digest, label);
   }
 
   /** Returns the bundles that a machine keeps, and that were built on an OS release still in use. */

@@ -1,3 +1,7 @@
+import { chooseBuildMachine } from '@muster/builds/choose-machine';
+import { hashesOf, machineMark } from '@muster/builds/output-marks';
+import { withBuilder } from '@muster/builds/run-builder';
+import type { BuilderContext, BuilderSpec } from '@muster/builds/run-builder';
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, messageOf } from '@muster/core';
@@ -5,10 +9,7 @@ import { buildCacheDirectoryOf } from '@muster/core/confinement';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
-import { chooseBuildMachine } from './choose-machine.ts';
-import { hashesOf, machineMark } from './output-marks.ts';
-import { fetchBuildLimits, withBuilder } from './run-builder.ts';
-import type { BuilderContext, BuilderSpec } from './run-builder.ts';
+import { clientBuilderHost, terminalReporter } from './client-build-host.ts';
 
 const cleanerMemoryBytes = 256 * 1024 ** 2;
 const cleaner = { timeoutMs: 60_000, files: [], hiddenVariables: null };
@@ -57,11 +58,12 @@ async function emptyCaches(
   project: string,
   machines: readonly Machine[],
 ): Promise<string[]> {
+  const [host, reporter] = [clientBuilderHost(context.client), terminalReporter(context.terminal)];
   const emptied: string[] = [];
   for (const machine of machines) {
     await runInterruptibly(async (signal) => {
       try {
-        if (await emptyCache({ ...context, signal }, project, machine))
+        if (await emptyCache({ host, reporter, signal }, project, machine))
           emptied.push(machine.hostname);
       } catch (error) {
         warn(context, `${buildCacheDirectoryOf(project)} stays on ${machine.hostname}`, error);
@@ -77,10 +79,10 @@ async function emptyCache(
   project: string,
   machine: Machine,
 ): Promise<boolean> {
-  const limits = await fetchBuildLimits(context.client, project);
+  const limits = await context.host.buildLimits(project);
   const memoryBytes = Math.min(cleanerMemoryBytes, limits?.memoryBytes ?? Infinity);
   const spec = { ...cleaner, project, machine, memoryBytes, limits };
-  const log = (line: string): void => context.terminal.printError(line);
+  const log = (line: string): void => context.reporter.print(line);
   const [reply] = await withBuilder(context, spec, log, (channel) => channel.request('clean', []));
   return reply === 'done';
 }
@@ -95,7 +97,7 @@ async function findMachinesWithCache(client: ApiClient, project: string) {
 
 async function findNextBuildMachines(client: ApiClient, project: string): Promise<Machine[]> {
   const machines = await client.machines();
-  const limits = await fetchBuildLimits(client, project);
+  const limits = await clientBuilderHost(client).buildLimits(project);
   const architectures = new Set(machines.flatMap(({ architecture }) => architecture ?? []));
   return [...architectures].flatMap((architecture) => {
     const needs = { project, architecture, memoryBytes: null, limits };

@@ -2,7 +2,7 @@ import { UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls, formatTimeSpan, hasFailedUnit, messageOf, pluralize } from '@muster/core';
 import type { ProjectAppliedBody, RolloutBody } from '@muster/protocol';
-import { requestPoolVariables } from '@muster/artifacts/builds/build-variables';
+import { requestPoolVariables } from '@muster/builds/build-variables';
 import { InterruptedError, CommandFailedError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';

@@ -9,7 +9,7 @@ import {
 } from '@muster/core';
 import type { AttemptStep } from '@muster/core';
 import type { AttemptBody, AttemptRequest, ProjectsBody } from '@muster/protocol';
-import { BuildInterruptedError } from '@muster/artifacts/builds/build-interrupted';
+import { BuildInterruptedError } from '@muster/builds/build-interrupted';
 import { ExitStatusError } from '@muster/cli-base/args/errors';
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import type { Terminal } from '@muster/cli-base/output/terminal';

@@ -1,6 +1,6 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { backoffMs, formatTimeSpan, succeeds, tryOrNull } from '@muster/core';
-import { BuildInterruptedError } from '@muster/artifacts/builds/build-interrupted';
+import { BuildInterruptedError } from '@muster/builds/build-interrupted';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { DesiredProject } from '../projects/plan-project.ts';
 import { syncCacheFile } from './commit-cache.ts';

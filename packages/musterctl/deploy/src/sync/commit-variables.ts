@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import type { ApiClient } from '@muster/client';
-import { readBuildVariables } from '@muster/artifacts/builds/build-variables';
+import { readBuildVariables } from '@muster/builds/build-variables';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 
 /** The variables on which the units of a commit depend. */

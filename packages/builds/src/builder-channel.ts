@@ -1,4 +1,5 @@
 import { StringDecoder } from 'node:string_decoder';
+import { setImmediate } from 'node:timers/promises';
 import type { RemoteRun } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import type { ExecOutput } from '@muster/core';
@@ -85,6 +86,8 @@ export class BuilderChannel {
       if (next.done === true) return null;
       if (next.value.stream === 'stdout') return next.value.data;
       this.#logText(this.#decoder.write(Buffer.from(next.value.data)));
+      // A build that floods its log must not keep musterd from its other work.
+      await setImmediate();
     }
   }
 

@@ -1,7 +1,6 @@
 import { hash } from 'node:crypto';
-import { formatBytes } from '@muster/core';
+import { CommandFailedError, formatBytes } from '@muster/core';
 import type { MachineBody } from '@muster/protocol';
-import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { findOlderMachine } from './older-machine.ts';
 import type { BuilderSpec } from './run-builder.ts';
 

@@ -1,8 +1,13 @@
 import { nullOnErrorCode } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { selectVariables } from '@muster/core';
+import { CommandFailedError, selectVariables } from '@muster/core';
 import { previewPoolName } from '@muster/core/confinement';
-import { CommandFailedError } from '@muster/cli-base/args/errors';
+import type { VariablesBody } from '@muster/protocol';
+
+/** Reads the names of a project's variables. Without any, it returns null or throws `not-found`. */
+export interface VariableReader {
+  variables(project: string, query?: { fingerprint?: string }): Promise<VariablesBody | null>;
+}
 
 /** The variables of `musterctl env` as they concern a build. musterctl never sees their values. */
 export interface BuildVariables {
@@ -25,7 +30,7 @@ export async function requestPoolVariables(client: ApiClient, project: string): 
 
 /** @param patterns - the `variables:` of muster.yaml */
 export async function readBuildVariables(
-  client: ApiClient,
+  client: VariableReader,
   project: string,
   patterns: readonly string[],
 ): Promise<BuildVariables> {
@@ -49,7 +54,7 @@ export async function readBuildVariables(
 
 /** Returns the names that a build does not get. They are only for a note, so a failed read gives none. */
 export async function readWithheldVariables(
-  client: ApiClient,
+  client: VariableReader,
   project: string,
   { passed, hidden }: BuildVariables,
 ): Promise<readonly string[]> {

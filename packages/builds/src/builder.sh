@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Runs a build inside its sandbox, and hands the output to musterctl. It is the only program that
+# Runs a build inside its sandbox, and hands the output to musterd. It is the only program that
 # opens what the build has written, and it has no more rights than the build.
 #
 # Arguments: the cache directory, the folder of the sources, and the memory limit in bytes.

@@ -1,0 +1,190 @@
+import { isDeepStrictEqual } from 'node:util';
+import { CommandFailedError, escapeControls, formatBytes, formatTimeSpan } from '@muster/core';
+import { buildCacheDirectoryOf } from '@muster/core/confinement';
+import { bundleLimits } from '@muster/core/files';
+import type { Digest, FileEntry, Manifest } from '@muster/core/files';
+import type { BuildJob, BuiltOutput } from '@muster/protocol';
+import { BuildInterruptedError } from './build-interrupted.ts';
+import {
+  BuildClues,
+  buildFailureText,
+  otherSystemWarning,
+  withheldVariablesNote,
+} from './build-messages.ts';
+import { readBuildVariables, readWithheldVariables } from './build-variables.ts';
+import type { VariableReader } from './build-variables.ts';
+import type { BuilderChannel } from './builder-channel.ts';
+import { buildInCiAdvice, chooseBuildMachine, usableMemory } from './choose-machine.ts';
+import { keyAndMarks } from './output-marks.ts';
+import { readOutputManifest } from './read-output.ts';
+import { withBuilder } from './run-builder.ts';
+import type { BuilderContext, BuilderHost, BuilderSpec } from './run-builder.ts';
+
+/** A bundle whose files have yet to be read. */
+export interface BundleToStore {
+  readonly manifest: Manifest;
+  /** The keys by which the bundle is found again, without a deployer's prefix. */
+  readonly downloads: readonly string[];
+  /** Returns the contents of these files as one gzip stream. It may be called several times. */
+  readonly pack: (files: readonly FileEntry[]) => Promise<AsyncIterable<Uint8Array>>;
+}
+
+/** What a build needs of the cluster. Each method acts with the rights of the build's caller. */
+export interface BuildHost extends BuilderHost, VariableReader {
+  /** Returns the safely stored bundles, with those keys that the caller's role has given them. */
+  storedBundles(): Promise<readonly { digest: Digest; downloads: readonly string[] }[]>;
+  storeOutput(bundle: BundleToStore, label: string, signal: AbortSignal): Promise<void>;
+}
+
+export interface BuildContext extends BuilderContext {
+  readonly host: BuildHost;
+  readonly project: string;
+}
+
+/** The number of tries to find a machine whose memory is really free. */
+const maxAttempts = 8;
+/** The manifests of all outputs are in memory at once. */
+const maxManifestsBytes = 2 * bundleLimits.manifestBytes;
+
+/**
+ * Builds on a machine, and stores the outputs in the cluster under their keys. No unit changes.
+ * The job's files must be stored already.
+ * @throws {CommandFailedError}
+ */
+export async function runBuild(context: BuildContext, job: BuildJob): Promise<BuiltOutput[]> {
+  const { host, project } = context;
+  const { architecture, memoryBytes, timeoutMs, variables, files } = job;
+  const stored = await findStoredOutputs(context, job);
+  if (stored !== null) return stored;
+
+  const [limits, machines] = await Promise.all([host.buildLimits(project), host.machines()]);
+  const allowed = machines.filter(({ id }) => limits?.machines.includes(id) ?? true);
+  const needs = { project, architecture, memoryBytes, limits };
+  const hiddenVariables = variables.fingerprint === null ? null : variables.hidden;
+  const measured = new Map<string, number>();
+
+  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
+    const place = chooseBuildMachine(machines, needs, measured);
+    const spec = { ...place, project, timeoutMs, files, hiddenVariables, limits };
+    const result = await buildOn(context, job, spec);
+    if (typeof result !== 'number') {
+      const warning = otherSystemWarning(place.machine, allowed);
+      if (warning !== null) context.reporter.print(escapeControls(warning));
+      return result;
+    }
+    measured.set(place.machine.id, usableMemory(result));
+  }
+  throw new CommandFailedError(
+    `no machine has enough free memory for the build: ${buildInCiAdvice}`,
+  );
+}
+
+/** Returns the outputs if another build has stored them all since the caller has looked. */
+async function findStoredOutputs(
+  { host, project, reporter }: BuildContext,
+  { outputs, rebuild, unusableDigests }: BuildJob,
+): Promise<BuiltOutput[] | null> {
+  if (rebuild) return null;
+  const bundles = (await host.storedBundles()).filter(
+    ({ digest, downloads }) =>
+      !unusableDigests.includes(digest) && outputs.some(({ key }) => downloads.includes(key)),
+  );
+  if (bundles.length === 0) return null;
+
+  const machines = await host.machines();
+  const found = outputs.flatMap(({ key }) => {
+    for (const machine of machines) {
+      const downloads = keyAndMarks(key, project, machine);
+      const bundle = bundles.find((each) => downloads.every((one) => each.downloads.includes(one)));
+      if (bundle !== undefined) return { key, digest: bundle.digest, downloads };
+    }
+    return [];
+  });
+  if (found.length < outputs.length) return null;
+  reporter.print(`Another build of ${project} has just stored the same output.`);
+  return found;
+}
+
+/** @returns the outputs, or the machine's available memory if that is less than the limit */
+function buildOn(
+  context: BuildContext,
+  job: BuildJob,
+  spec: BuilderSpec,
+): Promise<BuiltOutput[] | number> {
+  const { host, reporter, project } = context;
+  const beganAt = performance.now();
+  const clues = new BuildClues();
+  const log = (line: string): void => {
+    clues.read(line);
+    reporter.print(`  ${line}`);
+  };
+
+  return withBuilder(context, spec, log, async (channel) => {
+    const [first, available] = await channel.request('prepare', []);
+    // The builder has its lock now, so an earlier build that another server drives has ended.
+    const stored = await findStoredOutputs(context, job);
+    if (stored !== null) return stored;
+    if (first === 'no-memory') return Number(available);
+
+    // systemd has read the variables by now. A new one would not have been hidden from the build.
+    const variables = await readBuildVariables(host, project, job.variablePatterns);
+    if (!isDeepStrictEqual(variables, job.variables))
+      throw new BuildInterruptedError(`the variables of ${project} have just changed: apply again`);
+
+    // The cache may be what went wrong, as after an install that skipped an optional package.
+    if (job.rebuild) await channel.request('clean', []);
+    const note = withheldVariablesNote(await readWithheldVariables(host, project, variables));
+    if (note !== null) reporter.print(escapeControls(note));
+    reporter.print(escapeControls(headingOf(job, spec)));
+    const reply = await channel.request('build', [job.command]);
+    const outputs = reply[0] === 'done' ? await storeOutputs(context, job, spec, channel) : null;
+
+    await channel.end();
+    if (outputs === null) {
+      const failure = buildFailureText(spec, reply, clues, variables.passed);
+      throw new CommandFailedError(escapeControls(failure));
+    }
+    const took = formatTimeSpan(Math.max(1000, performance.now() - beganAt));
+    reporter.print(escapeControls(`Built ${project} on ${spec.machine.hostname} in ${took}.`));
+    return outputs;
+  });
+}
+
+function headingOf(
+  { variables }: BuildJob,
+  { project, machine, memoryBytes }: BuilderSpec,
+): string {
+  const passed =
+    variables.passed.length === 0 ? '' : ` and the variables ${variables.passed.join(', ')}`;
+  return `Building ${project} on ${machine.hostname}, with up to ${formatBytes(memoryBytes)} of memory${passed}:`;
+}
+
+async function storeOutputs(
+  { host, project, signal }: BuildContext,
+  { outputs }: BuildJob,
+  { machine }: BuilderSpec,
+  channel: BuilderChannel,
+): Promise<BuiltOutput[]> {
+  // All outputs are checked first, so that a refused build stores none of them.
+  const listed = [];
+  let manifestsBytes = 0;
+  for (const output of outputs) {
+    const manifest = await readOutputManifest(channel, output, buildCacheDirectoryOf(project));
+    manifestsBytes += manifest.encoded.length;
+    if (manifestsBytes > maxManifestsBytes)
+      throw new CommandFailedError('the outputs of the build have too many entries: ship fewer');
+    listed.push({ ...output, manifest });
+  }
+
+  const stored: BuiltOutput[] = [];
+  for (const { key, path, label, manifest } of listed) {
+    const downloads = keyAndMarks(key, project, machine);
+    const pack: BundleToStore['pack'] = async (files) => {
+      await channel.request('send', [path, ...files.map((file) => file.path)]);
+      return channel.data();
+    };
+    await host.storeOutput({ manifest, downloads, pack }, label, signal);
+    stored.push({ key, digest: manifest.digest, downloads });
+  }
+  return stored;
+}

@@ -1,0 +1,77 @@
+import { requestPoolVariables } from '@muster/builds/build-variables';
+import type { BuildHost } from '@muster/builds/run-build';
+import { builderFileOf } from '@muster/builds/run-builder';
+import type { BuilderHost, BuildReporter } from '@muster/builds/run-builder';
+import { startRemoteExec } from '@muster/client';
+import type { ApiClient } from '@muster/client';
+import { escapeControls, knowsFeature } from '@muster/core';
+import { builderName } from '@muster/core/confinement';
+import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { withHostNames } from '@muster/cli-base/output/machine-label';
+import type { Terminal } from '@muster/cli-base/output/terminal';
+import type { LocalBundle } from '../files/local-bundle.ts';
+import { TransferProgress } from '../files/transfer-progress.ts';
+import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
+
+/** Lets musterctl drive a builder itself. */
+export function clientBuilderHost(client: ApiClient): BuilderHost {
+  return {
+    machines: () => client.machines(),
+    buildLimits: async (project) => {
+      const version = await client.version();
+      if (version.role !== 'deployer') return null;
+      if (knowsFeature(version, 'confinedBuilds')) return client.buildLimits(project);
+      throw new CommandFailedError("musterd is too old for a deployer's build: upgrade it first");
+    },
+    loadBuilder: async ({ project, limits }, request) => {
+      if (limits !== null) return client.loadBuilder(project, request);
+      if (request.hiddenVariables !== undefined) await requestPoolVariables(client, project);
+      const [name, file] = [builderName(project, request.id), builderFileOf(project, request)];
+      return client.writeUnits([{ name, file, desiredState: 'loaded' }]);
+    },
+    wait: async (request, read, signal) => {
+      for await (const line of client.wait(request, signal)) read(line);
+    },
+    startRun: async (request, signal) => {
+      const place = await client.runPlace(request.unit);
+      const channel = await client.connectRun(place, signal);
+      return startRemoteExec(channel, { ...request, bootId: place.bootId });
+    },
+    destroyUnit: async (unit) => void (await client.destroyUnits([unit])),
+  };
+}
+
+/** For a server that is too old to drive a build. The output then passes through musterctl. */
+export function clientBuildHost(client: ApiClient, terminal: Terminal): BuildHost {
+  return {
+    ...clientBuilderHost(client),
+    variables: (project, query) => client.variables(project, query),
+    // No build outlives its musterctl here, so it is enough that the caller has looked.
+    storedBundles: async () => [],
+    storeOutput: (bundle, label, signal) =>
+      storeQuietly({ client, terminal, signal }, [{ ...bundle, label, read: () => [] }]),
+  };
+}
+
+/** Leaves out the summary of each upload, because the plan says which files change. */
+export function storeQuietly(
+  context: { client: ApiClient; terminal: Terminal; signal: AbortSignal },
+  bundles: readonly LocalBundle[],
+): Promise<void> {
+  const terminal = { ...context.terminal, print: () => {} };
+  const byDigest = new Map(bundles.map((bundle) => [bundle.manifest.digest, bundle]));
+  return uploadBundlesThenStore({ ...context, terminal, isText: true }, byDigest, async () => {});
+}
+
+export function terminalReporter(terminal: Terminal): BuildReporter {
+  let progress: TransferProgress | null = null;
+  return {
+    print: (line) => terminal.printError(escapeControls(line)),
+    progress: (text) => {
+      if (text !== null)
+        return (progress ??= new TransferProgress(terminal)).show(withHostNames(text));
+      progress?.close();
+      progress = null;
+    },
+  };
+}
