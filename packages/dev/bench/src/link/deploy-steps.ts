@@ -9,7 +9,6 @@ import { repository } from '@muster/lab/packages';
 import type { LinkCounts, LinkSpeed } from '@muster/lab/slow-link';
 import { say, step } from '../progress.ts';
 import { seconds } from '../row.ts';
-import { startForwarder } from './forwarder.ts';
 import { readBuildMs, timeBuildScript, writeApplication, writePage } from './nextjs-application.ts';
 import { connectComputer } from './user-computer.ts';
 import type { UserComputer } from './user-computer.ts';
@@ -38,10 +37,6 @@ export async function measureSteps(lab: Lab, speed: LinkSpeed): Promise<StepCost
 
     const registry = await serveNpmRegistry(lab);
     cleanups.push(() => registry.close());
-    const { host, port } = registry.https;
-    const https = [{ at: { host, port: 443 }, to: { host, port } }];
-    const forwarder = await startForwarder(https, (command) => lab.spawnInNet(command));
-    cleanups.push(() => forwarder.stdin.end());
     const token = await setUpMachine(lab, registry);
 
     const servers = [{ host: address, port: ports.api }, registry.https];
