@@ -65,13 +65,10 @@ export function bundleClient(
      * Lists at most 100 given bundles, after the cluster has looked for them on its disks. An older
      * musterd lists all bundles instead, without `isChecked`.
      */
-    checkBundles: (digests: readonly Digest[], signal?: AbortSignal) =>
-      call('GET /v1/trees', {
-        query: { check: digests.join(',') },
-        // A machine that has a bundle may be slow to answer.
-        extraMs: timeoutMs,
-        signal,
-      }).catch(explainAge),
+    checkBundles: (digests: readonly Digest[], signal?: AbortSignal) => {
+      const query = { check: digests.join(',') };
+      return call('GET /v1/trees', { query, extraMs: timeoutMs, signal }).catch(explainAge);
+    },
     /** Returns the record of a bundle and the machines that have it, or null if it is unknown. */
     bundle: (digest: Digest, signal?: AbortSignal) =>
       call('GET /v1/trees/{digest}', { digest, signal })
@@ -114,13 +111,9 @@ export function bundleClient(
      * sends the request.
      * @throws {ApiError} `busy` if the machine sends enough streams already; `not-found`
      */
-    readBundle: (digest: Digest, selection: FileSelection, signal?: AbortSignal) =>
-      stream({
-        method: 'POST',
-        path: pathOf(digest, '/read'),
-        upload: [selection],
-        signal,
-        isReadOnly: true,
-      }),
+    readBundle: (digest: Digest, selection: FileSelection, signal?: AbortSignal) => {
+      const path = pathOf(digest, '/read');
+      return stream({ method: 'POST', path, upload: [selection], signal, isReadOnly: true });
+    },
   };
 }

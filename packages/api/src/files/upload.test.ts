@@ -32,6 +32,28 @@ test('a single replica is enough, with a warning, and equal files are not asked 
   expect(missing.map(({ path }) => path)).toEqual(['shop.yaml']);
 });
 
+test('a check lists only the named bundles, and finds a loss that no replica has reported', async () => {
+  const { bundleReplicas, cluster: fake } = cluster().api;
+  await bundleReplicas.pick(first);
+  const other = new TestBundle({ web: 'other' });
+  for (const bundle of [shop, other]) await bundle.upload(cluster().at(first));
+  await bundleReplicas.seen();
+  const check = () =>
+    cluster()
+      .at(second)
+      .checkBundles([shop.digest, '0'.repeat(64)]);
+  expect(await check()).toMatchObject({
+    isChecked: true,
+    trees: [{ digest: shop.digest, needsUpload: false }],
+  });
+  await bundleReplicas.lose(shop.digest);
+  fake.store.put(`/muster/copy/${first}/${shop.digest}`, '{}');
+  await bundleReplicas.seen();
+  expect(await cluster().at(second).bundle(shop.digest)).toMatchObject({ needsUpload: false });
+  expect(await check()).toMatchObject({ trees: [{ needsUpload: true }] });
+  await expect(cluster().at(second).checkBundles(['x'])).rejects.toMatchObject({ status: 400 });
+});
+
 test('a bundle is safe when a second replica has it, and other machines do not count', async () => {
   const { bundleReplicas } = cluster().api;
   await bundleReplicas.pick(first, third);

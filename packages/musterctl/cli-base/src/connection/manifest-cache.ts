@@ -17,8 +17,8 @@ import type { Digest, Manifest } from '@muster/core/files';
 import type { Invocation } from './context.ts';
 
 const limits = { files: 200, bytes: 64 * 1024 ** 2 };
-/** How long the cluster's confirmation of a bundle counts. */
-const confirmedMs = 60_000;
+/** How long the cluster's confirmation counts, which outlasts most builds. Uploads check again. */
+const confirmedMs = 600_000;
 const maxConfirmedAtOnce = 16;
 
 /**
