@@ -96,7 +96,7 @@ test('a read fails over if the server of its kept connection has gone silent', a
   const endpoint = `${await listen()},${await listen()}`;
   client = createApiClient({ endpoint, keepsConnections: true });
   await read();
-  handle = (req, res, isReused) => (isReused ? void servers[1]?.close() : res.end('{}'));
+  handle = (_, res, isReused) => (isReused ? void servers[1]?.close() : res.end('{}'));
   expect(await read()).toEqual({});
   expect(sockets.map(({ localPort }) => localPort).at(-1)).toBe(Number(endpoint.split(':').at(-1)));
 });
