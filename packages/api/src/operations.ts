@@ -4,6 +4,7 @@ import type { VersionBody } from '@muster/protocol';
 import { accessOperations } from './access/operations.ts';
 import { backupOperations } from './backups/operations.ts';
 import { backupStorageOperations } from './backups/storage-operations.ts';
+import { downloadOperations } from './builds/download-operations.ts';
 import { buildOperations } from './builds/operations.ts';
 import { clusterOperations } from './cluster/operations.ts';
 import { credentialOperations } from './credentials/operations.ts';
@@ -98,6 +99,7 @@ export const apiOperations: OperationsByPath = {
   ...imageOperations,
   ...runOperations,
   ...buildOperations,
+  ...downloadOperations,
   ...portForwardOperations,
   ...credentialOperations,
   ...variableOperations,

@@ -128,7 +128,7 @@ export async function withBuilder<T>(
   }
 }
 
-async function startBuilder(context: BuilderContext, spec: BuilderSpec): Promise<RemoteRun> {
+export async function startBuilder(context: BuilderContext, spec: BuilderSpec): Promise<RemoteRun> {
   const { host, reporter, signal } = context;
   const { project, machine, memoryBytes, files, hiddenVariables, timeoutMs } = spec;
   const id = randomBytes(4).toString('hex');

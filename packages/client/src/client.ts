@@ -22,6 +22,7 @@ import { httpRequestFor } from './calls.ts';
 import type { Call } from './calls.ts';
 import { dataOperationClient } from './data-client.ts';
 import { discoveryClient } from './discovery-client.ts';
+import { downloadClient } from './download-client.ts';
 import { UnreachableError } from './endpoint.ts';
 import { clusterListClient } from './list-client.ts';
 import { machineAdminClient } from './maintenance-client.ts';
@@ -131,6 +132,7 @@ function clientOver(
     ...tokenAndCertClient(call),
     ...dataOperationClient(call),
     ...discoveryClient(call),
+    ...downloadClient(transport),
     ...machineAdminClient(call),
     ...projectClient(call, postUnits),
     ...restoreHoldClient(call),

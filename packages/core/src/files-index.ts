@@ -33,7 +33,7 @@ export {
 export { assetPathsOf, locateAssetPath, mergeEarlierAssets } from './files/assets.ts';
 export { selectedFiles, buildSelection } from './files/selection.ts';
 export type { FileSelection } from './files/selection.ts';
-export { downloadKey, fileSourceName, readFileSources } from './files/sources.ts';
+export { downloadKey, fileSourceName, npmTarballUrl, readFileSources } from './files/sources.ts';
 export type { FileSource } from './files/sources.ts';
 export {
   sourcesWithDigests,

@@ -1,5 +1,6 @@
 import type * as access from './schemas/access-schemas.ts';
 import type * as builds from './schemas/build-schemas.ts';
+import type * as downloads from './schemas/download-schemas.ts';
 import type * as bundles from './schemas/bundle-schemas.ts';
 import type * as changes from './schemas/change-responses.ts';
 import type * as cluster from './schemas/cluster-responses.ts';
@@ -165,6 +166,8 @@ export type BuildJob = BodyOf<typeof builds.buildJob>;
 export type BuiltOutput = BodyOf<typeof builds.builtOutput>;
 export type BuildCaller = BodyOf<typeof builds.buildCaller>;
 export type BuildLimitsBody = BodyOf<typeof builds.buildLimitsResponse>;
+export type DownloadRequest = BodyOf<typeof downloads.downloadRequest>;
+export type DownloadLine = BodyOf<typeof downloads.downloadLine>;
 export type LimitsRequest = BodyOf<typeof limits.limitsRequest>;
 export type LimitsWrittenBody = BodyOf<typeof limits.limitsWrittenResponse>;
 export type BackupStorageBody = BodyOf<typeof backup.backupStorageResponse>;

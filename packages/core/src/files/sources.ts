@@ -79,6 +79,10 @@ export function fileSourceName({ destination, source }: FileSource): string {
   return destination ?? source;
 }
 
+/** Matches the URL of a package in the npm registry, which is all that a cluster downloads itself. */
+export const npmTarballUrl =
+  /^https:\/\/registry\.npmjs\.org\/(?:@\w[\w.-]*\/)?\w[\w.-]*\/-\/\w[\w.+-]*\.tgz$/;
+
 /** Returns a cache key for a download. It omits the URL, which may be re-signed or hold a token. */
 export function downloadKey({ sha256, unpack }: Pick<FileSource, 'sha256' | 'unpack'>): string {
   return hash('sha256', JSON.stringify([sha256, unpack]));

@@ -17,6 +17,15 @@ export interface TarListingOptions {
   readonly folder: string;
   readonly spool: SpoolFile;
   readonly progress: ReadProgress;
+  /** The default is what a bundle may have. */
+  readonly limits?: ArchiveLimits;
+}
+
+interface ArchiveLimits {
+  readonly entries: number;
+  readonly bytes: number;
+  /** The limit for all names and targets of links together. */
+  readonly manifestBytes: number;
 }
 
 /** An archive entry, with the offset of its content in the spool file. */
@@ -39,11 +48,12 @@ const types: Readonly<Partial<Record<ReadEntry['type'], FileSourceEntry['type']>
  */
 export async function listTarArchive(
   pieces: ByteChunks,
-  { kind, label, folder, spool, progress }: TarListingOptions,
+  { kind, label, folder, spool, progress, limits = bundleLimits }: TarListingOptions,
 ): Promise<FileSourceListing> {
-  const all = new Members(label);
+  const all = new Members(label, limits);
   await parseArchive(pieces, {
     label,
+    maxBytes: limits.bytes,
     onEntry: (entry) => all.add(entry, spool.size),
     onContent: (piece) => spool.append(piece),
     onProgress: (bytes) => {
@@ -80,13 +90,15 @@ class Members {
     ['', { ...emptySourceEntry('', 'folder'), offset: 0 }],
   ]);
   readonly #label: string;
+  readonly #limits: ArchiveLimits;
   /** Overwritten entries count towards the limits too, so that an endless archive is rejected. */
   #entries = 0;
   #bytes = 0;
   #nameBytes = 0;
 
-  constructor(label: string) {
+  constructor(label: string, limits: ArchiveLimits) {
     this.#label = label;
+    this.#limits = limits;
   }
 
   add(entry: ReadEntry, offset: number): void {
@@ -147,9 +159,9 @@ class Members {
     this.#bytes += member.size;
     this.#nameBytes += member.path.length + member.target.length;
     const limit =
-      this.#nameBytes > bundleLimits.manifestBytes
-        ? `${formatBytes(bundleLimits.manifestBytes)} of names`
-        : exceededBundleLimit(this.#entries, this.#bytes);
+      this.#nameBytes > this.#limits.manifestBytes
+        ? `${formatBytes(this.#limits.manifestBytes)} of names`
+        : exceededBundleLimit(this.#entries, this.#bytes, this.#limits);
     if (limit !== null) throw tooLargeError(this.#label, limit);
   }
 

@@ -3,7 +3,6 @@ import { createGunzip } from 'node:zlib';
 import { Parser } from 'tar/parse';
 import type { ReadEntry } from 'tar/read-entry';
 import { formatBytes, errorCodeOf } from '@muster/core';
-import { bundleLimits } from '@muster/core/files';
 import { FileSourceError, tooLargeError } from './source-errors.ts';
 
 export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
@@ -11,6 +10,8 @@ export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 /** Callbacks for parsing an archive. If one throws, parsing stops. */
 interface Handlers {
   readonly label: string;
+  /** The limit for the sizes of all files. */
+  readonly maxBytes: number;
   readonly onEntry: (entry: ReadEntry) => void;
   /** Receives a chunk of the content of the latest entry. */
   readonly onContent: (piece: Uint8Array) => void;
@@ -19,8 +20,6 @@ interface Handlers {
 
 const blockBytes = 512;
 const maxMetaBytes = 1024 ** 2;
-/** The size limit of a bundle, plus an allowance for tar headers and padding. */
-const maxArchiveBytes = bundleLimits.bytes + 1024 ** 3;
 const gzipMagic = '1f8b';
 const otherFormats: Readonly<Record<string, string>> = {
   '504b0304': 'zip',
@@ -42,7 +41,7 @@ export function unsupportedArchiveError(label: string, problem: string): FileSou
  * @throws {FileSourceError}
  */
 export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Promise<void> {
-  const { label, onEntry, onContent, onProgress } = handlers;
+  const { label, maxBytes, onEntry, onContent, onProgress } = handlers;
   const refuse = (problem: string): never => {
     throw unsupportedArchiveError(label, problem);
   };
@@ -81,9 +80,8 @@ export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Prom
       const format = bytes === 0 ? otherFormat(piece) : undefined;
       if (format !== undefined) refuse(`is packed with ${format}, not as tar or tar.gz`);
       bytes += piece.length;
-      if (bytes > maxArchiveBytes) {
-        throw tooLargeError(label, formatBytes(bundleLimits.bytes));
-      }
+      // A sixteenth is allowed for tar's headers and padding.
+      if (bytes > maxBytes + maxBytes / 16) throw tooLargeError(label, formatBytes(maxBytes));
       // Keep reading after the end of the tar data, because the gzip checksum comes last.
       if (!seen.end) parser.write(piece);
       onProgress(bytes);

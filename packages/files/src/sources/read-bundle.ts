@@ -28,6 +28,8 @@ interface ReadBundleOptions {
   readonly label: string;
   readonly progress: ReadProgress;
   readonly warn: (text: string) => void;
+  /** Leaves out the search for secrets and mistakes in files, which a crafted file could make slow. */
+  readonly skipsTextChecks?: boolean;
 }
 
 /** A source whose files have been checked and hashed. */
@@ -107,9 +109,13 @@ export function manifestOf(entries: readonly ManifestEntry[], label: string): Ma
 }
 
 /** Returns the exceeded bundle limit as text, such as `4G`, or null if none is exceeded. */
-export function exceededBundleLimit(entries: number, bytes: number): string | null {
-  if (entries > bundleLimits.entries) return `${bundleLimits.entries} entries`;
-  return bytes > bundleLimits.bytes ? formatBytes(bundleLimits.bytes) : null;
+export function exceededBundleLimit(
+  entries: number,
+  bytes: number,
+  limits: { readonly entries: number; readonly bytes: number } = bundleLimits,
+): string | null {
+  if (entries > limits.entries) return `${limits.entries} entries`;
+  return bytes > limits.bytes ? formatBytes(limits.bytes) : null;
 }
 
 async function readRules(
@@ -209,10 +215,11 @@ function checkStart(file: FileSourceEntry, start: Uint8Array, reading: Reading):
 function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading): void {
   const { listing, rules, refusals, label, warn } = reading;
   const { path, isExecutable } = file;
+  if (isLfsPointer(content)) return refusals.lfsPointer(path);
+  if (reading.skipsTextChecks === true) return;
   const venvProblem = foreignVenvProblem(path, content);
   if (venvProblem !== null) warn(`${displayPath(label, path)} ${venvProblem}`);
-  if (isLfsPointer(content)) refusals.lfsPointer(path);
-  else if (isPrivateKey(path, content) || hasResticPassword(listing.fileName ?? path, content))
+  if (isPrivateKey(path, content) || hasResticPassword(listing.fileName ?? path, content))
     refuseSecret(file, reading);
   else if (isExecutable && hasWindowsShebang(path, content))
     warn(`${displayPath(label, path)} cannot run, because its lines end with CRLF: convert them`);

@@ -1,5 +1,14 @@
 import { randomUUID } from 'node:crypto';
-import { accessSync, constants, openSync, readSync, unlinkSync, writeSync } from 'node:fs';
+import {
+  accessSync,
+  closeSync,
+  constants,
+  openSync,
+  readSync,
+  statfsSync,
+  unlinkSync,
+  writeSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describeFsError, succeeds } from '@muster/core';
@@ -39,6 +48,18 @@ export class SpoolFile {
       yield buffer.subarray(0, count);
       at += count;
     }
+  }
+
+  /** The free space of the file system in which the file lies. */
+  freeBytes(): number {
+    const { bavail, bsize } = statfsSync(folder());
+    return bavail * bsize;
+  }
+
+  /** Frees the space. A program that ends soon need not call it. */
+  close(): void {
+    if (this.#fd !== undefined) closeSync(this.#fd);
+    this.#fd = undefined;
   }
 }
 

@@ -3,6 +3,7 @@ import * as access from './access-schemas.ts';
 import * as attempts from './attempt-schemas.ts';
 import * as backup from './backup-schemas.ts';
 import * as builds from './build-schemas.ts';
+import * as downloads from './download-schemas.ts';
 import * as bundles from './bundle-schemas.ts';
 import * as changes from './change-responses.ts';
 import * as cluster from './cluster-responses.ts';
@@ -162,6 +163,11 @@ export const endpoints = {
   'GET /v1/units/{name}/explanation': { response: units.placementExplainResponse },
   'GET /v1/states': { response: units.unitStatesResponse },
   'POST /v1/plan': { body: requests.unitsDryRunRequest, response: units.unitsDryRunResponse },
+  'POST /v1/projects/{project}/downloads': {
+    body: downloads.downloadRequest,
+    response: downloads.downloadLine,
+    contentType: jsonLines,
+  },
   'POST /v1/wait': {
     body: requests.waitRequest,
     response: wait.waitProgressLine,

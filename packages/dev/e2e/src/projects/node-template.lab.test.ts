@@ -46,6 +46,7 @@ function pinnedVersion(): string {
 beforeAll(async () => {
   await Cluster.up(1, { ...longLease, system: 'trixie' }, lab);
   registry = await serveNpmRegistry(lab);
+  await registry.openTo(1);
   mkdirSync(`${folder}/node_modules/ms`, { recursive: true });
   for (const [name, text] of Object.entries(files)) writeFileSync(`${folder}/${name}`, text);
   await musterctl(`apply --yes --project proxy ${repository}/units/proxy`);
@@ -60,7 +61,7 @@ afterAll(async () => {
 
 test('a fresh application is built, migrated and served on the pinned Node.js', async () => {
   await musterctl(`new node --project shop --host shop.test --migrate 'npm run migrate'`);
-  await musterctl('apply --yes units');
+  expect(await musterctl('apply --yes units')).not.toContain('This computer downloads');
 
   expect(pinnedVersion()).toMatch(/^24\./);
   expect(await page()).toBe(`first v${pinnedVersion()} 1000`);

@@ -18,12 +18,15 @@ const signs = { changed: '~', new: '+', removed: '-' } as const;
 export function bundleChangeLines(change: BundleChange, isFull: boolean): string[] {
   const { place, source } = change;
   const head = source === null || source === place ? place : `${place}  (${source})`;
-  const [summary, ...details] = change.isUnbuilt ? ['will be built'] : describe(change, isFull);
+  const [summary, ...details] = describe(change, isFull);
   return [summary ? `${head}: ${summary}` : head, ...details.map(indented)].map(escapeControls);
 }
 
 /** Returns a summary, which may be empty, and then the lines below it. */
-function describe({ before, after, size, comparison }: BundleChange, isFull: boolean): string[] {
+function describe(change: BundleChange, isFull: boolean): string[] {
+  const { before, after, size, comparison } = change;
+  if (change.isUnbuilt) return ['will be built'];
+  if (change.needsDownload) return ['will be downloaded'];
   if (after === null) return ['removed'];
   const amount = size && `${pluralize(size.files, 'file')}, ${formatByteSize(size.bytes)}`;
   if (before === null) {

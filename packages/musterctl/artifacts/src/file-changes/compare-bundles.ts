@@ -37,6 +37,8 @@ export interface BundleChange extends BundleDigestPair {
   readonly comparison: BundleComparison | null;
   /** Set if `apply` has yet to build the files. `after` is then a hash of the build's inputs. */
   readonly isUnbuilt?: true;
+  /** Set if `apply` has yet to download the files. `after` is then a hash of their checksum. */
+  readonly needsDownload?: true;
 }
 
 export function bundlePairKey({ place, before, after }: BundleDigestPair): string {

@@ -17,6 +17,8 @@ export interface PlanBundleSources {
   readonly local: LocalBundles;
   /** The digests that stand for something that has yet to be built. */
   readonly unbuilt?: ReadonlySet<Digest> | undefined;
+  /** The digests that stand for something that has yet to be downloaded. */
+  readonly toDownload?: ReadonlySet<Digest> | undefined;
   readonly cluster: Pick<ApiClient, 'bundleManifest' | 'readBundle'>;
   /** Once this aborts, no more requests are made and no more diffs are computed. */
   readonly signal: AbortSignal;
@@ -47,6 +49,7 @@ async function readChange(
   const unknown = { ...pair, source: null, size: null, comparison: null };
   if (after === null) return unknown;
   if (access.unbuilt?.has(after)) return { ...unknown, isUnbuilt: true };
+  if (access.toDownload?.has(after)) return { ...unknown, needsDownload: true };
   const [older, newer] = await Promise.all([
     before === null ? null : manifestOf(before, access),
     manifestOf(after, access),

@@ -9,6 +9,7 @@ import type { Digest, FileEntry, FileSource, Manifest } from '@muster/core/files
 import type { BundlesBody } from '@muster/protocol';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import type { TarListingOptions } from '@muster/files/sources/archive-listing';
+import type { ClusterDownloads } from './cluster-downloads.ts';
 import { diskSourceLocator } from './disk-listing.ts';
 import { download, listDownloadedFile } from './download.ts';
 import { isFinderMetadata } from '@muster/files/sources/ignore-rules';
@@ -37,6 +38,8 @@ export interface FileSourceOptions {
   readonly signal?: AbortSignal;
   /** Set for a project with `build:`. */
   readonly outputs?: BuildOutputs;
+  /** If absent, musterctl downloads every URL itself. */
+  readonly clusterDownloads?: ClusterDownloads;
   /** A reader to share with other resolvers, so that nothing is read or downloaded twice. */
   readonly reader?: FileSourceReader;
   /**
@@ -47,8 +50,8 @@ export interface FileSourceOptions {
 }
 
 /** A bundle, with the warnings that came up while it was read. */
-interface ReadSource {
-  readonly bundle: LocalBundle;
+interface ReadSource<Bundle = LocalBundle> {
+  readonly bundle: Bundle;
   readonly warnings: readonly string[];
 }
 
@@ -70,19 +73,24 @@ export class FileSourceReader {
   /**
    * Downloads a URL, unless the cluster already has the resulting bundle.
    * @param key - the cache key under which the cluster may have that bundle
-   * @returns null if there is no cluster
+   * @returns null if there is no cluster, and the key as the bundle if a plan can do without it
    * @throws {FileSourceError}
    */
-  async readUrl(source: FileSource, key: string): Promise<ReadSource | null> {
-    if (this.#options.connect === null) return null;
+  async readUrl(source: FileSource, key: string): Promise<ReadSource<LocalBundle | Digest> | null> {
+    const { connect, clusterDownloads } = this.#options;
+    if (connect === null) return null;
     const stored = (await this.storedBundles()).filter(({ keepers }) => keepers.length > 0);
     const plainKey = downloadKey(source);
     const known =
       stored.find(({ downloads }) => downloads.includes(key)) ??
       stored.find(({ downloads }) => downloads.includes(plainKey));
+    const isReader = (await this.#stored) === null;
+    if (known === undefined && !isReader && (await clusterDownloads?.postpones(source, key)))
+      return { bundle: key, warnings: [] };
+
     const { bundle, warnings } = await this.#once(known?.digest ?? plainKey, async (warn) => {
       const found = known && (await this.storedBundle(known.digest, labelOf(source)));
-      return found ?? this.#download(source, warn);
+      return found ?? (await this.#downloadInCluster(source)) ?? this.#download(source, warn);
     });
     return { bundle: { ...bundle, downloads: [key] }, warnings };
   }
@@ -207,6 +215,14 @@ export class FileSourceReader {
     if (hash.digest('hex') !== top.sha256)
       throw new FileSourceError(changedWhileReadMessage(label, ''));
     return readBundle(unpacked, options);
+  }
+
+  async #downloadInCluster(source: FileSource): Promise<LocalBundle | null> {
+    const { clusterDownloads, signal } = this.#options;
+    const done = await clusterDownloads?.download(source, signal);
+    if (!done) return null;
+    const bundle = await this.storedBundle(done.digest, labelOf(source));
+    return bundle && { ...bundle, programs: done.programs };
   }
 
   async #download(source: FileSource, warn: Warn): Promise<LocalBundle> {

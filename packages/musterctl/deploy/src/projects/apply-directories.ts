@@ -18,8 +18,12 @@ export async function applyDirectories(
   paths: readonly string[],
   options: ApplyOptions,
 ): Promise<void> {
-  const read = (mayBuild: boolean) => readDesiredProject(context, paths, { ...options, mayBuild });
-  const planned = await read(options.plan === undefined);
+  const read = (mayBuild: boolean, mayDownload = mayBuild) =>
+    readDesiredProject(context, paths, { ...options, mayBuild, mayDownload });
+  let planned = await read(options.plan === undefined);
+  // The approved plan may be a reader's, which has the real digests of all downloads.
+  if (planned.toDownload?.size && (await acceptedBase(context, planned, options.plan)) === null)
+    planned = await read(false, true);
   await buildAndApply(context, planned, () => read(true), options);
   await printPublicKeys(context, planned.request, options);
 }
@@ -31,10 +35,11 @@ async function buildAndApply(
   options: ApplyOptions,
 ): Promise<void> {
   const { plan: approved, ...others } = options;
-  const base = planned.unbuilt?.size ? await acceptedBase(context, planned, approved) : null;
+  const hasPlaceholders = planned.unbuilt?.size || planned.toDownload?.size;
+  const base = hasPlaceholders ? await acceptedBase(context, planned, approved) : null;
   if (base === null) return applyProject(context, planned, options);
 
-  // Images are built while the directories are read, so an approved plan needs a second reading.
+  // Images are built and packages downloaded during the reading, so an approved plan needs another.
   let built = approved === undefined ? planned : await readWithImages();
   await runInterruptibly(async (signal) => {
     built = (await built.build?.(signal)) ?? built;

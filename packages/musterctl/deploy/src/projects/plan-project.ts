@@ -25,6 +25,8 @@ export interface DesiredProject {
   readonly bundles?: LocalBundles;
   /** The digests in the request that stand for something that has yet to be built. */
   readonly unbuilt?: ReadonlySet<string>;
+  /** The digests in the request that stand for something that has yet to be downloaded. */
+  readonly toDownload?: ReadonlySet<string>;
   /** Runs the `build:` of muster.yaml, and returns the project with its outputs. Absent if they are stored. */
   readonly build?: (signal: AbortSignal) => Promise<DesiredProject>;
   /** With `build:`, returns the units as they are before any build: a function of its inputs alone. */
@@ -55,7 +57,7 @@ export interface FetchedPlan {
 export async function fetchPlan(
   terminal: Terminal,
   client: ApiClient,
-  { project, request, locator, bundles, unbuilt }: DesiredProject,
+  { project, request, locator, bundles, unbuilt, toDownload }: DesiredProject,
   { diff = true, atomic = false }: Pick<PlanOptions, 'diff' | 'atomic'>,
 ): Promise<FetchedPlan> {
   terminal.progress(`Planning the changes of ${project}`);
@@ -63,7 +65,12 @@ export async function fetchPlan(
     const answer = withIdleTemplateWarnings(await client.planProject(project, request), request);
     const located = addFileLocations(answer, locator);
     const local = bundles ?? new Map();
-    const whole = await withFileChanges(located, request, { local, unbuilt, cluster: client });
+    const whole = await withFileChanges(located, request, {
+      local,
+      unbuilt,
+      toDownload,
+      cluster: client,
+    });
     const described = diff ? whole : redactPlanContents(whole);
     const isSent = bundles !== undefined && located.refusals.length === 0;
     const { bytes, missing } = isSent

@@ -24,6 +24,7 @@ import { pinQuadletImages } from '@muster/artifacts/compose/unit-images';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { assertProtectedLikeProduction } from '@muster/artifacts/environments/check-cluster';
 import { findEnvironmentProblems } from '@muster/artifacts/environments/environment-problems';
+import { ClusterDownloads } from '@muster/artifacts/files/cluster-downloads';
 import { XFilesDigestWriter } from '@muster/artifacts/files/files-resolver';
 import type { FileSourceOptions } from '@muster/artifacts/files/source-reader';
 import { findLineOfMessage } from '@muster/cli-base/output/line-of-message';
@@ -48,7 +49,12 @@ export async function readDesiredProject(
     readCheckedOutCommit(folders),
     readDeployment(context, paths, options, { tree }),
   ]);
-  const change = await buildDesiredProject(selected, commit, options, { terminal, connect });
+  const { project, units } = selected;
+  const { mayDownload = false } = options;
+  const clusterDownloads =
+    project !== null && new ClusterDownloads({ project, units, terminal, connect, mayDownload });
+  const reading = { terminal, connect, ...(clusterDownloads && { clusterDownloads }) };
+  const change = await buildDesiredProject(selected, commit, options, reading);
   if (commit === null) return change;
   const sources = [...(change.sourcePaths ?? []), ...(selected.imageContexts ?? [])];
   return withCommit(change, await markDirtyIfSourcesChanged(commit, folders[0] ?? '.', sources));
@@ -221,6 +227,7 @@ async function bindProject(
     request: { units: requestedUnits(bound), ...flags },
     locator: directoryLocator(bound),
     unbuilt: new Set([...(build?.unbuilt.keys() ?? []), ...images]),
+    toDownload: new Set(files.clusterDownloads?.placeholders),
     sourcePaths: [...bundles.values(), shipped?.bundle].flatMap((each) => each?.path ?? []),
     ...(bundles.size > 0 && { bundles }),
     ...(secrets && { secrets }),

@@ -18,6 +18,8 @@ export interface PlanOptions extends OutputOptions, EnvironmentOptions {
   readonly pull?: boolean;
   /** Set by `apply`. Other commands only look for the results of earlier builds. */
   readonly mayBuild?: boolean;
+  /** Set by `apply`. In a plan, a package that the cluster can download gets a placeholder. */
+  readonly mayDownload?: boolean;
   readonly rebuild?: boolean;
   readonly full?: boolean;
   readonly writeUnits?: boolean;
