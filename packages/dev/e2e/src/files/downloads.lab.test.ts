@@ -1,5 +1,5 @@
 // lab: 50 s
-// needs: curl root:trixie
+// needs: curl root:ha
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -50,7 +50,7 @@ const requestsFor = (name: string): number =>
   registry.requests.filter((path) => path === pathOf(name)).length;
 
 beforeAll(async () => {
-  cluster = await Cluster.up(1, { system: 'trixie', servers: 1, ...longLease });
+  cluster = await Cluster.up(1, { system: 'ha', servers: 1, ...longLease });
   registry = await serveNpmRegistry(cluster.lab);
   await registry.openTo(1);
 });
@@ -109,7 +109,7 @@ test('[nightly] a download does not wait for a running build, and leaves its cac
 });
 
 test('[nightly] a machine without curl downloads with Node.js', async () => {
-  await cluster.lab.sh(1, 'if test -e /usr/bin/curl; then mv /usr/bin/curl /usr/bin/curl.off; fi');
+  await cluster.lab.sh(1, 'mv /usr/bin/curl /usr/bin/curl.off');
   writeProject('shop', [publish('minimal')]);
   expect(await musterctl('apply --yes shop/units')).toMatch(/status 0$/);
   expect(await seenBy('shop', 'minimal/name')).toBe('minimal');
