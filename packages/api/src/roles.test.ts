@@ -46,6 +46,8 @@ const forServers = [
   ...forWorkers,
   'PUT /v1/trees/{digest}',
   'PUT /v1/local/store',
+  'POST /v1/local/builds',
+  'POST /v1/local/builds/cancel',
   'POST /v1/local/connections',
   'POST /v1/local/images',
   'POST /v1/local/runs',

@@ -18,6 +18,7 @@ import type {
 } from '@muster/protocol';
 import { tokenAndCertClient } from './access-client.ts';
 import { ApiError, nullOnStatus } from './api-error.ts';
+import { buildClient } from './build-client.ts';
 import { httpRequestFor } from './calls.ts';
 import type { Call } from './calls.ts';
 import { dataOperationClient } from './data-client.ts';
@@ -137,6 +138,7 @@ function clientOver(
     ...projectClient(call, postUnits),
     ...restoreHoldClient(call),
     ...bundles,
+    ...buildClient(call, transport, timeoutMs),
     ...imageClient(call, timeoutMs),
     ...remoteExecClient(call, transport, timeoutMs),
     ...restoreNoticeClient(transport),

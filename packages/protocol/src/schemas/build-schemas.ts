@@ -1,5 +1,6 @@
 import * as Type from '@sinclair/typebox';
 import { bundleDigest } from './bundle-schemas.ts';
+import { projectName } from './project-schemas.ts';
 import { machineId } from './requests.ts';
 import {
   namedObject,
@@ -116,4 +117,73 @@ export const buildCaller = namedRequest('BuildCaller', {
   by: Type.String({ description: 'The name for events.' }),
   generation: nullableUint('That of the certificate, if there is one.'),
   deployerOf: nullableString('The project or pool of a deployer, and null for an admin.'),
+});
+
+const followerId = Type.String({
+  description: '16 random digits of `0-9a-f`. A request with a known id starts no second build.',
+  pattern: '^[0-9a-f]{16}$',
+  fault: () => 'must be 16 digits of 0-9a-f',
+});
+
+export const buildRequest = namedRequest('BuildRequest', {
+  follower: followerId,
+  job: buildJob,
+  resume: Type.Optional(
+    strictObject(
+      { build: Type.String(), server: Type.String(), offset: uint() },
+      { description: 'From the lines `started` and `log` of an earlier response.' },
+    ),
+  ),
+});
+
+export const buildLine = Type.Union(
+  [
+    Type.Object({
+      type: Type.Literal('started'),
+      build: Type.String({ description: 'If this differs from `resume`, the log begins anew.' }),
+      server: Type.String({ description: 'The machine that drives the build.' }),
+      isAttached: Type.Boolean({ description: 'Another follower has started it.' }),
+    }),
+    Type.Object({
+      type: Type.Literal('log'),
+      lines: Type.Array(Type.String()),
+      offset: uint({ description: 'The number of lines up to here.' }),
+    }),
+    Type.Object({
+      type: Type.Literal('progress'),
+      text: nullableString('What the build waits for. This line comes at least every 5 s.'),
+    }),
+    Type.Object({ type: Type.Literal('done'), outputs: Type.Array(builtOutput), revision: uint() }),
+    Type.Object({
+      type: Type.Literal('failed'),
+      message: Type.String(),
+      isInterrupted: Type.Boolean({ description: 'The same sources may succeed the next time.' }),
+    }),
+    Type.Object({
+      type: Type.Literal('error'),
+      status: uint(),
+      code: Type.String({ description: 'An error code of this API.' }),
+      message: Type.String(),
+    }),
+  ],
+  { title: 'BuildLine' },
+);
+
+export const cancelBuildsQuery = Type.Object({ follower: Type.Optional(followerId) });
+
+export const buildsCanceledResponse = namedObject('BuildsCanceled', {
+  canceled: uint(),
+  unreachable: stringList('The servers that have not answered, and may still drive a build.'),
+});
+
+export const localBuildRequest = namedRequest('LocalBuildRequest', {
+  project: projectName,
+  caller: buildCaller,
+  request: buildRequest,
+});
+
+export const localCancelRequest = namedRequest('LocalCancelRequest', {
+  project: projectName,
+  caller: buildCaller,
+  follower: Type.Optional(followerId),
 });

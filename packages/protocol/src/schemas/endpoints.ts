@@ -293,6 +293,21 @@ export const endpoints = {
     body: builds.builderRequest,
     response: builds.builderResponse,
   },
+  'POST /v1/projects/{project}/builds': {
+    body: builds.buildRequest,
+    response: builds.buildLine,
+    contentType: jsonLines,
+  },
+  'DELETE /v1/projects/{project}/builds': { response: builds.buildsCanceledResponse },
+  'POST /v1/local/builds': {
+    body: builds.localBuildRequest,
+    response: builds.buildLine,
+    contentType: jsonLines,
+  },
+  'POST /v1/local/builds/cancel': {
+    body: builds.localCancelRequest,
+    response: builds.buildsCanceledResponse,
+  },
   'GET /v1/units/{name}/run-place': { response: runs.execTargetResponse },
   'POST /v1/units/{name}/runs': frames,
   'DELETE /v1/units/{name}/runs': { response: runs.execsStoppedResponse },

@@ -1,4 +1,4 @@
-// lab: 75 s
+// lab: 85 s
 // needs: git root:trixie
 import { execFile, execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
@@ -207,15 +207,47 @@ test('after an upgrade to the next release, neither the output nor the cache is 
   expect(await ctl('plan --exit-code units')).toMatch(/Nothing to do.\nstatus 0$/);
 });
 
-test('a killed musterctl and a destroyed project leave nothing behind', async () => {
-  const runs = "systemctl list-units --no-legend 'muster-run-*' | wc -l";
-  await put({ 'units/muster.yaml': settings('echo begun; sleep infinity') });
-  await sh(`musterctl apply --yes units >/tmp/log 2>&1 &
-    until grep -qs begun /tmp/log || ! kill -0 $!; do sleep 0.1; done; kill -KILL $!`);
-  await untilPrinted(cluster.lab, 1, runs, '0');
-  expect(await ctl('list-unit-files')).not.toContain('build_');
+const runs = "systemctl list-units --no-legend 'muster-run-*' | wc -l";
+/** Starts an apply, and sends it a signal when its build has begun. */
+const applyAndSignal = (signal: string): Promise<string> =>
+  sh(`rm -f /tmp/log; musterctl apply --yes units >/tmp/log 2>&1 &
+    until grep -qs begun /tmp/log || ! kill -0 $!; do sleep 0.1; done; kill -${signal} $!; wait; cat /tmp/log`);
 
+test('the next apply attaches to the build of a killed musterctl', async () => {
+  const cache = '/var/cache/private/muster-build/shop/cache';
+  const wait = `until test -e ${cache}/attached; do sleep 0.1; done`;
+  const command = `echo run >>${cache}/runs; echo begun; ${wait}; mkdir dist; cp ${cache}/runs dist/page`;
+  await put({ 'units/muster.yaml': settings(command) });
+  await applyAndSignal('KILL');
+
+  const output = await sh(`musterctl apply --yes units >/tmp/second 2>&1 &
+    until grep -qs begun /tmp/second || ! kill -0 $!; do sleep 0.1; done
+    touch ${cache}/attached; wait; cat /tmp/second`);
+  expect(output).toMatch(/is running already[^]*begun\nBuilt shop/);
+  expect(await page()).toBe('run');
+});
+
+test('[nightly] a restart of the server repeats the build that it drives', async () => {
+  const mark = '/var/cache/private/muster-build/shop/cache/restarted';
+  const command = `test -e ${mark} || { touch ${mark}; echo begun; sleep infinity; }; mkdir dist; echo again >dist/page`;
+  await put({ 'units/muster.yaml': settings(command) });
+  const output = await sh(`musterctl apply --yes units >/tmp/third 2>&1 &
+    until grep -qs begun /tmp/third || ! kill -0 $!; do sleep 0.1; done
+    systemctl kill --kill-whom=main --signal=KILL musterd; wait; cat /tmp/third`);
+  expect(output).toMatch(/is lost[^]*so it starts again[^]*Built shop/);
+  expect(await page()).toBe('again');
+});
+
+test('SIGTERM cancels a build, and a destroyed project leaves nothing behind', async () => {
+  await put({ 'units/muster.yaml': settings('echo begun; sleep infinity') });
+  expect(await applyAndSignal('TERM')).not.toContain('may go on');
+  await untilPrinted(cluster.lab, 1, runs, '0');
+
+  await applyAndSignal('KILL');
+  expect(await ctl('list-unit-files')).not.toContain('build_');
+  expect(await sh(runs)).toBe('1');
   expect(await ctl('destroy --yes --project shop')).toMatch(/status 0$/);
+  await untilPrinted(cluster.lab, 1, runs, '0');
   expect(await sh('ls -A /var/cache/private/muster-build/shop')).toBe('');
   expect(await ctl('list-unit-files')).not.toContain('.service');
 });

@@ -32,6 +32,7 @@ import type { Terminal } from '@muster/cli-base/output/terminal';
 import { readBuildSources } from './build-sources.ts';
 import type { BuildSources } from './build-sources.ts';
 import { clientBuildHost, storeQuietly, terminalReporter } from './client-build-host.ts';
+import { followBuild } from './follow-build.ts';
 
 export interface BuildRequest {
   /** The project, with the prefix of its environment. */
@@ -170,10 +171,9 @@ export class ProjectBuild implements BuildOutputs {
         const { files, inputs } = await this.#builderFiles(architecture);
         const job = { ...(await this.#jobFor(client, architecture)), files };
         await storeQuietly({ client, terminal, signal }, inputs);
-        const outputs = await runBuild(
-          { ...context, host: clientBuildHost(client, terminal) },
-          job,
-        );
+        const outputs =
+          (await followBuild({ ...context, client }, job)) ??
+          (await runBuild({ ...context, host: clientBuildHost(client, terminal) }, job));
         await Promise.all(outputs.map((output) => this.#fetchBuilt(output)));
       }
     } catch (cause) {
@@ -224,8 +224,13 @@ export class ProjectBuild implements BuildOutputs {
     const client = this.#options.connect?.();
     if (client === undefined || path === null) return null;
 
-    const architecture = source.architecture ?? (await this.#onlyArchitecture(client, label));
-    const variables = await this.#readVariables(client);
+    const [architecture, variables] = await Promise.all([
+      source.architecture ?? this.#onlyArchitecture(client, label),
+      this.#readVariables(client),
+      // The search for the output needs these next, and each question takes a round trip.
+      (this.#machines ??= client.machines()),
+      this.#reader.storedBundles(),
+    ]);
     const key = this.#keyOf([architecture, variables?.fingerprint, path]);
     return { client, architecture, key, path, label };
   }

@@ -7,6 +7,7 @@ import type { ApiClient } from '@muster/client';
 import { escapeControls, messageOf } from '@muster/core';
 import { buildCacheDirectoryOf } from '@muster/core/confinement';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { withHostNames } from '@muster/cli-base/output/machine-label';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
 import { clientBuilderHost, terminalReporter } from './client-build-host.ts';
@@ -22,10 +23,11 @@ interface Context {
 type Machine = BuilderSpec['machine'];
 
 /**
- * Removes the build caches of a destroyed project. The project is gone by now, so a
+ * Cancels the builds of a destroyed project, and removes their caches. The project is gone by now, so a
  * failure is only a warning.
  */
 export async function removeBuilds(context: Context, project: string): Promise<void> {
+  await cancelBuilds(context, project);
   const machines = await findMachinesWithCache(context.client, project).catch((error: unknown) => {
     warn(context, `what builds of ${project} have left is not removed`, error);
     return [];
@@ -40,12 +42,22 @@ export async function removeBuilds(context: Context, project: string): Promise<v
  */
 export async function removeUndeployedBuilds(context: Context, project: string): Promise<string[]> {
   const { client } = context;
+  await cancelBuilds(context, project);
   const found = await Promise.all([
     findMachinesWithCache(client, project),
     findNextBuildMachines(client, project),
   ]);
   const byId = new Map(found.flat().map((machine) => [machine.id, machine]));
   return emptyCaches(context, project, [...byId.values()]);
+}
+
+async function cancelBuilds(context: Context, project: string): Promise<void> {
+  try {
+    const [silent] = (await context.client.cancelBuilds(project))?.unreachable ?? [];
+    if (silent !== undefined) throw new Error(withHostNames(`machine ${silent} does not answer`));
+  } catch (error) {
+    warn(context, `a build of ${project} may go on`, error);
+  }
 }
 
 function warn({ terminal }: Context, what: string, error: unknown): void {
