@@ -88,7 +88,11 @@ beforeEach(async () => {
 
   second = await cluster.serve(secondId, 'server', await cluster.enrol('server', secondId));
   const worker = await cluster.serve(workerId, 'worker', await cluster.enrol('worker', workerId));
-  cluster.placed.addMachine(workerId, '127.0.0.1', { apiUrl: worker.url, architecture: 'x86-64' });
+  const place = (id: string, { url }: Served, architecture: string) =>
+    cluster.placed.addMachine(id, '127.0.0.1', { apiUrl: url, architecture });
+  place(workerId, worker, 'x86-64');
+  place(firstId, cluster.first, 'arm64');
+  place(secondId, second, 'arm64');
   await cluster.bundleReplicas.pick(secondId);
   await elect(firstId, cluster.first.url);
   await cluster.confine('shop');
