@@ -82,7 +82,7 @@ async function* readWords(
       await setImmediate();
     }
   } catch (error) {
-    const isZlibError = error instanceof Error && 'code' in error && /^Z_/.test(`${error.code}`);
+    const isZlibError = String(Object(error).code).startsWith('Z_');
     throw isZlibError ? damagedListingError(label) : error;
   }
 }

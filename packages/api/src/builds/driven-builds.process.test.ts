@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { keyAndMarks } from '@muster/builds/output-marks';
 import { runBuild } from '@muster/builds/run-build';
 import type { ApiClient } from '@muster/client';
@@ -96,6 +97,9 @@ beforeEach(async () => {
   await cluster.bundleReplicas.pick(secondId);
   await elect(firstId, cluster.first.url);
   await cluster.confine('shop');
+  // The fake scheduler takes the first machine with the fewest units, which has to be the worker.
+  const file = '[Service]\nExecStart=/bin/true\n';
+  await cluster.root.writeUnits([{ name: 'other.service', file, desiredState: 'launched' }]);
   const tls = await cluster.enrol('admin', 'kim');
   [kim, kimAtSecond] = [cluster.client(tls), cluster.client(tls, second)];
   ci = cluster.client(await cluster.enrol('deployer', 'ci'), second);
@@ -221,6 +225,25 @@ test('a flood of the log is cut, and says so', async () => {
   expect(log.length).toBeLessThan(100_000);
   expect(lines.at(-1)).toMatchObject({ type: 'failed', isInterrupted: false });
 });
+
+test('[nightly] an output of 190,000 files costs no server its lease', async () => {
+  const command = 'mkdir dist; cd dist; seq 190000 | split --lines=1 --suffix-length=6 - module-';
+  const [follower, { signal }] = [newId(), new AbortController()];
+  const request = { follower, job: jobOf({ command, timeoutMs: 500_000 }) };
+  // All servers share this process, so this is more than any one of them would stall.
+  const delay = monitorEventLoopDelay();
+  delay.enable();
+  let last: BuildLine | undefined;
+  while (!['done', 'failed', 'error'].includes(last?.type ?? ''))
+    for await (const line of kim.followBuild('shop', request, signal)) last = line;
+  delay.disable();
+  console.log('STALL', delay.max / 1e6);
+
+  expect(last).toMatchObject({ type: 'done' });
+  expect((await kim.bundles()).trees).toMatchObject([{ files: 190_000 }]);
+  const halfOfDefaultLeaseMs = 5000;
+  expect(delay.max / 1e6).toBeLessThan(halfOfDefaultLeaseMs);
+}, 600_000);
 
 describe('musterctl', () => {
   const printed: string[] = [];

@@ -61,7 +61,7 @@ export const buildOperations = defineOperations({
           project: projectInPath(exchange),
           caller: buildCallerOf(exchange, context),
         };
-        return cancelBuilds(context, { ...local, ...follower }, exchange.signal);
+        return cancelBuilds(context, { ...local, ...follower });
       },
     },
   },

@@ -36,8 +36,10 @@ class DrivenBuilds {
     const own = this.#builds.filter(
       (build) => build.project === project && build.caller.deployerOf === caller.deployerOf,
     );
+    // These differ if the build has stored some of its outputs already.
+    const { unusableDigests } = job;
     const isSameJob = (build: DrivenBuild): boolean =>
-      isDeepStrictEqual({ ...build.job, rebuild: false }, job);
+      isDeepStrictEqual({ ...build.job, rebuild: false, unusableDigests }, job);
     return (
       own.find((build) => build.hasHadFollower(follower)) ??
       own.find((build) => build.isRunning && isSameJob(build))

@@ -3,6 +3,9 @@ import type { ControlContext } from '../common/context.ts';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { drivenBuildsOf } from './driven-builds.ts';
 
+/** musterctl waits 5 s after Ctrl-C. */
+const cancelMs = 4000;
+
 /**
  * Starts a build or attaches to it, on the server that drives it. That is the leader for a new build,
  * so that the next request finds it through any server. If the leader is absent, unreachable or too
@@ -49,11 +52,11 @@ export async function* followBuild(
 export async function cancelBuilds(
   context: ControlContext,
   local: LocalCancelRequest,
-  signal: AbortSignal,
 ): Promise<{ canceled: number; unreachable: string[] }> {
   // This comes first, because it needs no etcd.
   let canceled = await drivenBuildsOf(context).cancel(local);
   const unreachable: string[] = [];
+  const signal = AbortSignal.timeout(cancelMs);
   const asking = [...(await findDriverUrls(context))].map(async ([machine, url]) => {
     try {
       const answer = await (await context.peers(machine, url)).cancelLocalBuilds(local, signal);
