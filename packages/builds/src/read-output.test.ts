@@ -76,7 +76,6 @@ test('[nightly] 190,000 files are read in many turns of the event loop', async (
   const beganAt = performance.now();
   expect((await read(gzipped)).digest).toBe(digest);
   delay.disable();
-  console.log('STALL', delay.max / 1e6, performance.now() - beganAt);
   expect(delay.count).toBeGreaterThan(10);
   expect(delay.max / 1e6).toBeLessThan((performance.now() - beganAt) / 2);
 });

@@ -33,7 +33,12 @@ export interface BundleToStore {
 export interface BuildHost extends BuilderHost, VariableReader {
   /** Returns the safely stored bundles, with those keys that the caller's role has given them. */
   storedBundles(): Promise<readonly { digest: Digest; downloads: readonly string[] }[]>;
-  storeOutput(bundle: BundleToStore, label: string, signal: AbortSignal): Promise<void>;
+  /** @returns the warnings that have yet to be printed */
+  storeOutput(
+    bundle: BundleToStore,
+    label: string,
+    signal: AbortSignal,
+  ): Promise<readonly string[]>;
 }
 
 export interface BuildContext extends BuilderContext {
@@ -96,7 +101,7 @@ async function findStoredOutputs(
     for (const machine of machines) {
       const downloads = keyAndMarks(key, project, machine);
       const bundle = bundles.find((each) => downloads.every((one) => each.downloads.includes(one)));
-      if (bundle !== undefined) return { key, digest: bundle.digest, downloads };
+      if (bundle !== undefined) return { key, digest: bundle.digest, downloads, warnings: [] };
     }
     return [];
   });
@@ -183,8 +188,8 @@ async function storeOutputs(
       await channel.request('send', [path, ...files.map((file) => file.path)]);
       return channel.data();
     };
-    await host.storeOutput({ manifest, downloads, pack }, label, signal);
-    stored.push({ key, digest: manifest.digest, downloads });
+    const warnings = await host.storeOutput({ manifest, downloads, pack }, label, signal);
+    stored.push({ key, digest: manifest.digest, downloads, warnings });
   }
   return stored;
 }

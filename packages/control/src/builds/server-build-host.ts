@@ -97,8 +97,7 @@ export function serverBuildHost(
     storeOutput: async (bundle, label, signal) => {
       reporter.progress(`Storing ${label}`);
       try {
-        const { warnings } = await storeBundleForCaller(context, caller, bundle, signal);
-        for (const warning of warnings) reporter.print(escapeControls(`warning: ${warning}`));
+        return (await storeBundleForCaller(context, caller, bundle, signal)).warnings;
       } catch (cause) {
         if (!isRefusal(cause)) throw cause;
         const message = `cannot store ${label}: ${cause.message}`;

@@ -110,6 +110,7 @@ export const builtOutput = namedObject('BuiltOutput', {
   key: Type.String(),
   digest: Type.String(),
   downloads: stringList('The download keys with which the bundle is stored.'),
+  warnings: stringList('Those of an upload, such as that only one machine keeps the bundle.'),
 });
 
 export const buildCaller = namedRequest('BuildCaller', {

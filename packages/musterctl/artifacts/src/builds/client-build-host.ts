@@ -48,8 +48,10 @@ export function clientBuildHost(client: ApiClient, terminal: Terminal): BuildHos
     variables: (project, query) => client.variables(project, query),
     // No build outlives its musterctl here, so it is enough that the caller has looked.
     storedBundles: async () => [],
-    storeOutput: (bundle, label, signal) =>
-      storeQuietly({ client, terminal, signal }, [{ ...bundle, label, read: () => [] }]),
+    storeOutput: async (bundle, label, signal) => {
+      await storeQuietly({ client, terminal, signal }, [{ ...bundle, label, read: () => [] }]);
+      return [];
+    },
   };
 }
 

@@ -197,7 +197,9 @@ export class ProjectBuild implements BuildOutputs {
     return { ...inputs, ...limits, rebuild, outputs, unusableDigests };
   }
 
-  async #fetchBuilt({ key, digest, downloads }: BuiltOutput): Promise<void> {
+  async #fetchBuilt({ key, digest, downloads, warnings }: BuiltOutput): Promise<void> {
+    for (const warning of warnings)
+      this.#options.terminal.printError(escapeControls(`warning: ${warning}`));
     // An earlier search may have found this very bundle unreadable.
     if ((await this.#fetched.get(digest)) === null) this.#fetched.delete(digest);
     const bundle = await this.#fetch(digest, 'the output');
