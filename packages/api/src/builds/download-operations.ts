@@ -46,6 +46,7 @@ async function postDownload(exchange: HttpExchange, context: ControlContext): Pr
     const download = { ...request, project, caller, signal, onProgress };
     res.end(jsonLines([await downloadPackage(context, download)]));
   } catch (error) {
+    if (signal.aborted) return;
     if (!(error instanceof MusterError)) throw error;
     res.end(jsonLines([{ type: 'error', code: error.code, message: error.message }]));
   } finally {

@@ -1,6 +1,8 @@
 import { startBuilder } from '@muster/builds/run-builder';
 import type { BuilderHost } from '@muster/builds/run-builder';
+import { ApiError } from '@muster/client';
 import type { RemoteRun } from '@muster/client';
+import { CommandFailedError } from '@muster/core';
 import { downloadKey } from '@muster/core/files';
 import type { FileEntry } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
@@ -36,7 +38,7 @@ export async function downloadPackage(
 ): Promise<Extract<DownloadLine, { type: 'done' }>> {
   const { url, sha256, unpack, caller, signal } = download;
   const { unpackPackage } = await import('@muster/files/sources/unpack-package');
-  const run = await startDownload(context, download);
+  const run = await startDownload(context, download).catch(refuse);
   const spool = new SpoolFile();
   const hangUp = (): void => run.detach();
   signal.addEventListener('abort', hangUp);
@@ -50,13 +52,21 @@ export async function downloadPackage(
     await storeBundleForCaller(context, caller, bundle, signal);
     return { type: 'done', digest: manifest.digest, programs };
   } catch (cause) {
-    if (!(cause instanceof FileSourceError)) throw cause;
-    throw new RequestError('refused', cause.reasons[0] ?? cause.message, { cause });
+    return refuse(cause);
   } finally {
     signal.removeEventListener('abort', hangUp);
     hangUp();
     spool.close();
   }
+}
+
+/** Turns the errors of the code that musterctl shares into ones whose message the caller gets. */
+function refuse(cause: unknown): never {
+  const isForCaller =
+    cause instanceof FileSourceError ||
+    cause instanceof CommandFailedError ||
+    cause instanceof ApiError;
+  throw isForCaller ? new RequestError('refused', cause.message, { cause }) : cause;
 }
 
 async function startDownload(

@@ -7,7 +7,7 @@ set -euo pipefail
 export PATH=/usr/lib/muster:/usr/local/bin:/usr/bin:/bin
 
 readonly fetch_script='
-  fetch(process.argv[1], { redirect: "error" })
+  fetch(process.argv[1], { redirect: "error", headers: { "accept-encoding": "identity" } })
     .then((response) => {
       if (!response.ok) throw new Error("the registry answers with status " + response.status);
       return require("node:stream/promises").pipeline(response.body, process.stdout);

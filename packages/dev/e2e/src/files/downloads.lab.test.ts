@@ -1,4 +1,4 @@
-// lab: 50 s
+// lab: 35 s
 // needs: curl root:ha
 import { execFileSync } from 'node:child_process';
 import { hash } from 'node:crypto';
