@@ -143,6 +143,8 @@ function clientOver(
     ...remoteExecClient(call, transport, timeoutMs),
     ...restoreNoticeClient(transport),
 
+    /** Whether each new connection needs a login, as through ssh. */
+    usesDialer: transport.agent !== null,
     ...clusterListClient(call, false),
     /** Returns list readers that fetch only changed rows on later calls. Calls must not overlap. */
     followLists: () => clusterListClient(call, true),

@@ -69,16 +69,24 @@ export function defineStatusVerb(verb: Command, context: CommandContext): void {
 async function showCluster(context: CommandContext, { output, exitCode }: Options): Promise<void> {
   const client = context.connect();
   const { terminal } = context;
-  const cluster = await client.cluster().catch(async (error: unknown) => {
+  const first = client.cluster().catch(async (error: unknown) => {
     if (error instanceof ApiError && isUnavailableError(error)) await showOutage(terminal, client);
     throw error;
   });
-  // The first request goes alone, so that an outage costs one timeout and one login through ssh.
-  const isText = output === 'text';
-  const [projects, problems, dataBackups, updates, known] = await Promise.all([
+  // After a failed login through ssh, each further request would try it again.
+  if (client.usesDialer) await first;
+  // Four requests fit the four connections, so an outage costs one timeout, and `first` explains it.
+  const others = Promise.all([
     client.projects().catch(nullIfUnsupported),
     client.problems().catch(nullIfUnsupported),
     client.dataBackups(),
+  ]);
+  others.catch(() => undefined);
+  const cluster = await first;
+
+  const isText = output === 'text';
+  const [[projects, problems, dataBackups], updates, known] = await Promise.all([
+    others,
     isText ? client.updates().catch(nullIfUnsupported) : null,
     isText ? client.machineNames().catch(() => null) : null,
   ]);
