@@ -46,7 +46,6 @@ export {
   confinedBuilderProjectOf,
   maxBuilderLoadMs,
 } from './projects/builder-unit.ts';
-export type { BuilderSettings } from './projects/builder-unit.ts';
 export {
   derivePreviewLimits,
   portsPerPreview,

@@ -241,7 +241,7 @@ test('[nightly] an output of 190,000 files costs no server its lease', async () 
 
   expect(last).toMatchObject({ type: 'done' });
   expect((await kim.bundles()).trees).toMatchObject([{ files: 190_000 }]);
-  const halfOfDefaultLeaseMs = 5000;
+  const halfOfDefaultLeaseMs = 4000;
   expect(delay.max / 1e6).toBeLessThan(halfOfDefaultLeaseMs);
 }, 600_000);
 

@@ -5,7 +5,7 @@ import type { UnitOption } from '../unit-file/parser.ts';
 import { podmanFlagsVariable, variablesSecretOf } from './project-variables.ts';
 
 /** The settings of a builder: a unit that is loaded only so that one build can run in its sandbox. */
-export interface BuilderSettings {
+interface BuilderSettings {
   readonly project: string;
   readonly machine: { readonly id: string };
   readonly memoryBytes: number;
