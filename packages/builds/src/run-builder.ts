@@ -186,7 +186,7 @@ async function waitUntilLoaded(
   signal.throwIfAborted();
   if (isLoaded) return;
   const message = `the build cannot start on ${machine.hostname}: ${why}`;
-  throw new CommandFailedError(escapeControls(message.replaceAll(machine.id, machine.hostname)));
+  throw new CommandFailedError(escapeControls(message));
 }
 
 /** SIGKILL does not count, because the build may have used up the memory, and would do so again. */

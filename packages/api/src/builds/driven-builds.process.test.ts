@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { keyAndMarks } from '@muster/builds/output-marks';
 import { runBuild } from '@muster/builds/run-build';
+import { ApiError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { BuildJob, BuildLine } from '@muster/protocol';
 import { clientBuildHost } from '../../../musterctl/artifacts/src/builds/client-build-host.ts';
@@ -109,7 +110,7 @@ afterEach(async () => {
   await cluster.runner.stop();
   await cluster.close();
   rmSync(top, { recursive: true, force: true, maxRetries: 10 });
-});
+}, 300_000);
 
 test('a build outlives its connection, and another server attaches to it or finds its output', async () => {
   (await follow(kim)).disconnect();
@@ -186,6 +187,13 @@ test('newer sources cancel a build whose follower has stopped asking', async () 
   expect(await newer.result).toMatchObject({ type: 'done' });
 });
 
+test('a caller keeps at most eight builds that nobody follows', async () => {
+  for (let i = 0; i < 9; i += 1) (await follow(kim, jobOf(), 'begun', `p${i}`)).disconnect();
+  await until(() => cluster.runner.calls.includes('detach'));
+  expect(await kim.cancelBuilds('p0')).toMatchObject({ canceled: 0 });
+  expect(await kim.cancelBuilds('p1')).toMatchObject({ canceled: 1 });
+});
+
 test("revoking a login cancels that login's build", async () => {
   await follow(ci);
   await kim.revokeCertificates('ci');
@@ -237,7 +245,6 @@ test('[nightly] an output of 190,000 files costs no server its lease', async () 
   while (!['done', 'failed', 'error'].includes(last?.type ?? ''))
     for await (const line of kim.followBuild('shop', request, signal)) last = line;
   delay.disable();
-  console.log('STALL', delay.max / 1e6);
 
   expect(last).toMatchObject({ type: 'done' });
   expect((await kim.bundles()).trees).toMatchObject([{ files: 190_000 }]);
@@ -264,6 +271,17 @@ describe('musterctl', () => {
       'begun',
       'Built',
     ]);
+  });
+
+  test.each([
+    [404, 'no-such-path'],
+    [403, 'forbidden'],
+  ])('takes %i %s for an older server', async (status, code) => {
+    const refuse = (): never => {
+      throw new ApiError(status, { error: { code, message: 'refused' } });
+    };
+    const client = { ...kim, followBuild: refuse };
+    expect(await followBuild({ ...context, client }, jobOf())).toBeNull();
   });
 
   test('can drive a build itself, as it must with an older server', async () => {

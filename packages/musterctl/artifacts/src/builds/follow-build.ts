@@ -7,6 +7,7 @@ import type { ApiClient } from '@muster/client';
 import { escapeControls, messageOf } from '@muster/core';
 import type { BuildJob, BuildLine, BuildRequestBody, BuiltOutput } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
+import { withHostNames } from '@muster/cli-base/output/machine-label';
 
 interface FollowContext {
   readonly client: Pick<ApiClient, 'followBuild' | 'cancelBuilds'>;
@@ -78,7 +79,7 @@ class BuildFollower {
       if (result?.type === 'error') throw new ApiError(result.status, { error: result });
       if (result?.type === 'failed') {
         const Failure = result.isInterrupted ? BuildInterruptedError : CommandFailedError;
-        throw new Failure(escapeControls(result.message));
+        throw new Failure(escapeControls(withHostNames(result.message)));
       }
     }
   }
