@@ -141,12 +141,13 @@ test('no route gives more of another project than a reader gets, or its secrets'
       ...['PUT', 'DELETE'].map((method) => `${method} /v1/credentials/{credential}`),
       ...['GET', 'PATCH'].map((method) => `${method} /v1/projects/{project}/variables`),
       'GET /v1/projects/{project}/build-limits',
+      'DELETE /v1/projects/{project}/builds',
       'PUT /v1/projects/{project}/attempt',
       'GET /v1/projects/{project}/attempt/log',
       'PUT /v1/projects/{project}/source',
       'POST /v1/credentials/{credential}/undo',
       'DELETE /v1/credentials/{credential}/previous',
-      ...['builders', 'plan', 'retry', 'revisions'].map(
+      ...['builders', 'builds', 'plan', 'retry', 'revisions'].map(
         (end) => `POST /v1/projects/{project}/${end}`,
       ),
       ...['', '/journal', '/run-place', '/status'].map((end) => `GET /v1/units/{name}${end}`),
