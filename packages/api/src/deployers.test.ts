@@ -147,7 +147,7 @@ test('no route gives more of another project than a reader gets, or its secrets'
       'PUT /v1/projects/{project}/source',
       'POST /v1/credentials/{credential}/undo',
       'DELETE /v1/credentials/{credential}/previous',
-      ...['builders', 'builds', 'plan', 'retry', 'revisions'].map(
+      ...['builders', 'builds', 'downloads', 'plan', 'retry', 'revisions'].map(
         (end) => `POST /v1/projects/{project}/${end}`,
       ),
       ...['', '/journal', '/run-place', '/status'].map((end) => `GET /v1/units/{name}${end}`),
