@@ -4,7 +4,7 @@ import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { download } from '@muster/artifacts/files/download';
 import { FileSourceError } from '@muster/artifacts/files/local-bundle';
 import { SpoolFile } from '@muster/files/sources/spool';
-import { TransferProgress } from '@muster/artifacts/files/transfer-progress';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { knownNpmFor, nodePackages, npmRegistry, tarballUrl, versionNumbers } from './node-pin.ts';
 import type { NodePin, PinnedPackage } from './node-pin.ts';

@@ -10,7 +10,7 @@ import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { withHostNames } from '@muster/cli-base/output/machine-label';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import type { LocalBundle } from '../files/local-bundle.ts';
-import { TransferProgress } from '../files/transfer-progress.ts';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
 
 /** Lets musterctl drive a builder itself. */

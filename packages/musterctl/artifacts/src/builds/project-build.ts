@@ -26,7 +26,7 @@ import { FileSourceError } from '../files/local-bundle.ts';
 import type { BuildOutputs, LocalBundle } from '../files/local-bundle.ts';
 import { FileSourceReader } from '../files/source-reader.ts';
 import type { FileSourceOptions } from '../files/source-reader.ts';
-import { TransferProgress } from '../files/transfer-progress.ts';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { nullIfForbidden } from '../files/upload-bundles.ts';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { readBuildSources } from './build-sources.ts';

@@ -26,7 +26,7 @@ import { FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { readBundle } from '@muster/files/sources/read-bundle';
 import { FileSourceReader } from '../files/source-reader.ts';
-import { TransferProgress } from '../files/transfer-progress.ts';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { findDockerfile, hashBuildContext, keptOutOfGit } from './build-context.ts';
 import { buildImages, clusterPlatform } from './build-images.ts';
 

@@ -28,7 +28,7 @@ import type { FileSourceLocator } from '@muster/files/sources/listing';
 import { FileSourceError } from './local-bundle.ts';
 import type { LocalBundle } from './local-bundle.ts';
 import { SpoolFile } from '@muster/files/sources/spool';
-import { TransferProgress } from './transfer-progress.ts';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 
 let root: string;
 beforeEach(() => {

@@ -6,7 +6,7 @@ import type { Digest, FileSource } from '@muster/core/files';
 import type { DirectoryUnit } from '@muster/project-files';
 import type { DownloadLine } from '@muster/protocol';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { TransferProgress } from './transfer-progress.ts';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 
 interface ClusterDownloadOptions {
   readonly project: string;

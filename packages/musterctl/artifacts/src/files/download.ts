@@ -10,7 +10,7 @@ import { emptySourceEntry } from '@muster/files/sources/listing';
 import type { FileSourceListing } from '@muster/files/sources/listing';
 import { FileSourceError, tooLargeError } from './local-bundle.ts';
 import type { SpoolFile } from '@muster/files/sources/spool';
-import type { TransferProgress } from './transfer-progress.ts';
+import type { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 
 interface DownloadOptions {
   readonly label: string;

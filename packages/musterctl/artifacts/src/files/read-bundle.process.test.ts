@@ -23,7 +23,7 @@ import { listDiskSource } from './disk-listing.ts';
 import { emptySourceEntry } from '@muster/files/sources/listing';
 import type { FileSourceEntry, FileSourceListing } from '@muster/files/sources/listing';
 import { readBundle } from '@muster/files/sources/read-bundle';
-import { TransferProgress } from './transfer-progress.ts';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 
 let root: string;
 beforeEach(() => {

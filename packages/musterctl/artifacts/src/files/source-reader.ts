@@ -20,7 +20,7 @@ import type { BuildOutputs, LocalBundle } from './local-bundle.ts';
 import type { ByteChunks } from '@muster/files/sources/parse-archive';
 import { readBundle } from '@muster/files/sources/read-bundle';
 import { SpoolFile } from '@muster/files/sources/spool';
-import { TransferProgress } from './transfer-progress.ts';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { nullIfForbidden } from './upload-bundles.ts';
 
 export interface FileSourceOptions {

@@ -11,7 +11,7 @@ import { formatByteSize } from '@muster/cli-base/output/plain-text';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { changedWhileReadMessage, FileSourceError } from './local-bundle.ts';
 import type { LocalBundle, LocalBundles } from './local-bundle.ts';
-import { TransferProgress } from './transfer-progress.ts';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 
 /** For each bundle, the files that the cluster lacks. */
 export type FilesToUploadByBundle = ReadonlyMap<Digest, FileSelection>;

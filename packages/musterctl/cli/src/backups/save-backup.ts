@@ -9,7 +9,7 @@ import { escapeControls, formatBytes, InvalidInputError, pluralize, succeeds } f
 import { describeFsError } from '@muster/project-files';
 import { exitStatus, CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { TransferProgress } from '@muster/artifacts/files/transfer-progress';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { foldInstanceNames } from '@muster/cli-base/output/fold-names';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 

@@ -12,7 +12,7 @@ import type { DataCluster, DataOperationHost, DataScript, DataSteps } from '@mus
 import type { ExecTargetBody } from '@muster/protocol';
 import { CommandFailedError, InterruptedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
-import { TransferProgress } from '@muster/artifacts/files/transfer-progress';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { pollOperationOrThrow } from '@muster/cli-base/progress/poll-operation';
 import { untilInterrupted } from '@muster/cli-base/progress/until-interrupted';
 import { fetchBackupSecretName } from './backup-secret.ts';

@@ -66,9 +66,7 @@ export function defineStatusVerb(verb: Command, context: CommandContext): void {
     );
 }
 
-async function showCluster(context: CommandContext, { output, exitCode }: Options): Promise<void> {
-  const client = context.connect();
-  const { terminal } = context;
+async function fetchClusterStatus(client: ApiClient, terminal: Terminal, isText: boolean) {
   const first = client.cluster().catch(async (error: unknown) => {
     if (error instanceof ApiError && isUnavailableError(error)) await showOutage(terminal, client);
     throw error;
@@ -84,12 +82,19 @@ async function showCluster(context: CommandContext, { output, exitCode }: Option
   others.catch(() => undefined);
   const cluster = await first;
 
-  const isText = output === 'text';
   const [[projects, problems, dataBackups], updates, known] = await Promise.all([
     others,
     isText ? client.updates().catch(nullIfUnsupported) : null,
     isText ? client.machineNames().catch(() => null) : null,
   ]);
+  return { cluster, projects, problems, dataBackups, updates, known };
+}
+
+async function showCluster(context: CommandContext, { output, exitCode }: Options): Promise<void> {
+  const client = context.connect();
+  const { terminal } = context;
+  const status = await fetchClusterStatus(client, terminal, output === 'text');
+  const { cluster, projects, problems, dataBackups, updates, known } = status;
   const rollouts = projects?.projects.filter(({ state }) => state !== 'done') ?? [];
   const followed = (projects?.projects ?? []).flatMap(({ project, follows }) =>
     follows ? { project, ...follows } : [],

@@ -1,1 +1,0 @@
-export { TransferProgress } from '@muster/cli-base/output/transfer-progress';
