@@ -198,10 +198,11 @@ export async function followRollout(
   let urls: ProjectUrl[] = [];
   if (end.result === 'done' && end.rollout !== null && !isDestroying) {
     const units = new Set(plan.changes.map(({ unit }) => unit));
-    const dropped = droppedRequestsWarning(client, units, revision);
     urls = await untilServed(apply, end.rollout);
-    const warning = await dropped;
-    if (urls.length > 0 && warning !== null) terminal.printError(escapeControls(warning));
+    if (urls.length > 0) {
+      const warning = await droppedRequestsWarning(client, units, revision);
+      if (warning !== null) terminal.printError(escapeControls(warning));
+    }
   }
   const rollout = isText ? end.rollout : end.rollout && (await runs.added(end.rollout));
   const isUndone = end.result === 'superseded' && rollout?.undoes?.number === number;

@@ -62,9 +62,6 @@ export async function fetchPlan(
 ): Promise<FetchedPlan> {
   terminal.progress(`Planning the changes of ${project}`);
   try {
-    const machines = client.machines();
-    // If both requests fail, the plan's error is the one to show.
-    machines.catch(() => undefined);
     const answer = withIdleTemplateWarnings(await client.planProject(project, request), request);
     const located = addFileLocations(answer, locator);
     const local = bundles ?? new Map();
@@ -86,7 +83,7 @@ export async function fetchPlan(
       ...(bytes > 0 && { bytesToSend: bytes }),
       ...(undoRefusal && { undoRefusal }),
     };
-    return { plan, missing, machineOf: machineLabeler(await machines) };
+    return { plan, missing, machineOf: machineLabeler(await client.machines()) };
   } catch (error) {
     return throwUnitErrors(terminal, locator, error);
   } finally {

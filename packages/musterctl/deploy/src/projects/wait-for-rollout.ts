@@ -44,6 +44,7 @@ export async function waitForRollout(
 ): Promise<RolloutWaitResult> {
   const { project, revision, progress } = wait;
   let units = 0;
+  let fastestMs = Infinity;
   let stuckSince: number | null = null;
   const ask = async (known: number, signal: AbortSignal) => {
     const isAtOnce = known < revision || stuckSince !== null;
@@ -73,8 +74,10 @@ export async function waitForRollout(
         (stuckSince === null || performance.now() - stuckSince >= patienceMs(rollout))
       );
     },
-    // Poll a large rollout less often, because musterd computes each response for all units.
-    pauseMs: (tookMs) => Math.min(3000, Math.max(250, units / 2)) - tookMs,
+    pauseMs: (tookMs) => {
+      fastestMs = Math.min(fastestMs, tookMs);
+      return pollIntervalMs(units, fastestMs) - tookMs;
+    },
     onOutage: ({ message }) => progress?.setStatus(`${message}; trying again`),
   }).catch((error: unknown) => {
     if (!isUnavailableError(error)) throw error;
@@ -85,6 +88,15 @@ export async function waitForRollout(
   if (result === 'over') await progress?.showErrorChecks(client, revision);
   const rollout = last?.rollout ?? null;
   return { result: result === 'over' ? (resultOf(rollout, wait) ?? 'done') : result, rollout };
+}
+
+/**
+ * A large rollout is polled less often, because musterd computes each response for all units. So is
+ * one behind a slow link, up to every 750 ms.
+ * @param fastestMs - the time of the fastest response, which is about the link's round trip
+ */
+function pollIntervalMs(units: number, fastestMs: number): number {
+  return Math.min(3000, Math.max(250, units / 2, Math.min(750, 10 * fastestMs)));
 }
 
 /** Returns how long a rollout has to stay stuck before the wait ends. */
