@@ -1,7 +1,7 @@
 import { StringDecoder } from 'node:string_decoder';
 import { setImmediate } from 'node:timers/promises';
 import type { RemoteRun } from '@muster/client';
-import { escapeControls } from '@muster/core';
+import { CommandFailedError, escapeControls } from '@muster/core';
 import type { ExecOutput } from '@muster/core';
 
 /** The requests that builder.sh knows. */
@@ -47,7 +47,7 @@ export class BuilderChannel {
       .toString()
       .trimEnd()
       .split(' ');
-    if (reply[0] === 'data') this.#dataLeft = Number(reply[1]);
+    if (reply[0] === 'data') this.#dataLeft = parseDataSize(reply[1]);
     return reply;
   }
 
@@ -103,4 +103,10 @@ export class BuilderChannel {
       this.#log(escapeControls(shown.replace(terminalCodes, '').replaceAll('\t', '    ')));
     }
   }
+}
+
+/** A build can forge this number. With a fraction, `data` would block the event loop for ever. */
+function parseDataSize(word = ''): number {
+  if (/^\d{1,15}$/.test(word)) return Number(word);
+  throw new CommandFailedError('the builder has sent a damaged reply: apply again');
 }
