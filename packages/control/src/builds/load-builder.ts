@@ -46,7 +46,16 @@ export async function loadBuilder(
   const { snapshot, limits } = await readLimits(writer.units, project);
   const problem = limitsProblem(snapshot, limits, request) ?? contentProblem(request);
   if (problem !== null) throw new RequestError('refused', problem);
+  return writeBuilder(writer, project, request, limits);
+}
 
+/** Loads a builder without any check, which only an admin's request may skip. */
+export async function writeBuilder(
+  writer: BuilderWriter,
+  project: string,
+  request: BuilderRequest,
+  limits?: ProjectLimits,
+): Promise<{ revision: number }> {
   const { id, hiddenVariables = null } = request;
   const file = builderFileOf(project, request, limits);
   writer.budget?.spend('etcd', budgetBytesForUnits(1, [file]));

@@ -1,18 +1,9 @@
-import { builderFileOf } from '@muster/builds/run-builder';
 import type { BuilderHost, BuildReporter } from '@muster/builds/run-builder';
 import type { BuildHost } from '@muster/builds/run-build';
-import {
-  CommandFailedError,
-  ConflictError,
-  escapeControls,
-  fallbackOnError,
-  NotFoundError,
-} from '@muster/core';
-import { builderName } from '@muster/core/confinement';
+import { CommandFailedError, escapeControls, fallbackOnError, NotFoundError } from '@muster/core';
 import type { BuildCaller } from '@muster/protocol';
 import type { ControlContext } from '../common/context.ts';
 import { isRefusal } from '../common/errors.ts';
-import { storePoolVariables } from '../credentials/preview-variables.ts';
 import { listVariables } from '../credentials/project-variables.ts';
 import { isBundleOnReplica } from '../files/holders.ts';
 import { renderMachines } from '../render/render.ts';
@@ -20,9 +11,8 @@ import { chooseCopyForRun } from '../runs/choose-place.ts';
 import { connectToRunner } from '../runs/reach-runner.ts';
 import { destroyUnits } from '../units/destroy-units.ts';
 import { waitForUnits } from '../units/wait.ts';
-import { writeUnits } from '../units/write-units.ts';
 import { budgetOfCaller } from './build-caller.ts';
-import { loadBuilder, readBuildLimits } from './load-builder.ts';
+import { loadBuilder, readBuildLimits, writeBuilder } from './load-builder.ts';
 import { storeBundleForCaller } from './store-for-caller.ts';
 
 /**
@@ -38,19 +28,9 @@ export function serverBuilderHost(context: ControlContext, caller: BuildCaller):
   return {
     machines: async () => renderMachines(await snapshot()),
     buildLimits: async (project) => (isDeployer ? readBuildLimits(units, project) : null),
-    loadBuilder: async ({ project }, request) => {
+    loadBuilder: ({ project }, request) => {
       const writer = { ...context, origin: origin(), budget: budgetOfCaller(context, caller) };
-      if (isDeployer) return loadBuilder(writer, project, request);
-
-      if (request.hiddenVariables !== undefined) await storePoolVariables(writer, project);
-      const [name, file] = [builderName(project, request.id), builderFileOf(project, request)];
-      const [written] = await writeUnits(
-        writer,
-        [{ name, file, desiredState: 'loaded' }],
-        origin(),
-      );
-      if (written !== undefined && written.result !== 'conflict') return written;
-      throw new ConflictError(`unit "${name}" is being changed by others, try again`);
+      return (isDeployer ? loadBuilder : writeBuilder)(writer, project, request);
     },
     wait: async (wait, read, signal) => {
       const view = await units.cluster();
