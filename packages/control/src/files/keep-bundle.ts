@@ -34,8 +34,11 @@ export interface BundleUpload {
 const pickingMs = 15_000;
 /** How long to wait for a replica that is full or stopped, in case it recovers or is replaced. */
 const recoveryMs = 15_000;
-/** The timeout for replication: a minute, plus a second per megabyte. Fetching goes on after it. */
-const fetchingMs = (bytes: number): number => 60_000 + bytes / 1000;
+
+/** Returns the timeout for replication. Fetching goes on after it. */
+export function replicationTimeoutMs({ bytes, files }: Pick<Manifest, 'bytes' | 'files'>): number {
+  return 60_000 + bytes / 1000 + files;
+}
 
 /**
  * Adds a bundle to this replica's store, writes its record, and waits until it is replicated. Each
@@ -57,7 +60,8 @@ export async function storeAndReplicateBundle(
     const snapshot = await view.atLeast(written.modRevision, viewCatchUpTimeoutMs);
     const copies = copiesOf(snapshot, digest);
     const isAlone = copies.count > 0 && copies.lacking.every(cannotFetch);
-    const isLate = clock.monotonic() - begun >= (isAlone ? recoveryMs : fetchingMs(bytes));
+    const isLate =
+      clock.monotonic() - begun >= (isAlone ? recoveryMs : replicationTimeoutMs(record));
     // One copy is enough if the other replicas are full or stopped, or no fix could be deployed. It
     // is also enough for a bundle that was safe before, because the upload is then a repair.
     const isOneEnough = isAlone || (written.isSafe && copies.count > 0);

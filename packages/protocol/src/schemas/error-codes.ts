@@ -76,7 +76,10 @@ export const errorCodes = {
   'too-many-streams': [503, 'This musterd serves as many streams as it can.'],
   busy: [503, 'Other large requests, transfers or joins are in progress. Retry.'],
   'no-keeper': [503, 'No machine that stores bundle replicas could be reached for 15 s.'],
-  'files-few-copies': [503, 'No second replica was made within a minute plus a second per MB.'],
+  'files-few-copies': [
+    503,
+    'No second replica was made within a minute plus a second per MB and per 1,000 files.',
+  ],
   'machine-refused': [503, 'Another machine has the machine-id of this one.'],
   'store-full': [507, 'etcd has reached its quota. Only requests that remove something work.'],
   'files-no-space': [507, 'The machine that stores the replica has no room for the files.'],
