@@ -20,6 +20,7 @@ import type {
 import { DiskIoThread, hasErrorCode } from '../disk/disk.ts';
 import { inflate } from '../stream/inflate.ts';
 import { fileMismatchError, gzipChunks } from '../stream/pack.ts';
+import { forEachInSlices } from './in-slices.ts';
 import { fileContentKey, pathInBundle, BundleStorePaths, withExecBitFlipped } from './layout.ts';
 import { ContentAddressedStore } from './objects.ts';
 import type { MissingBundleFiles } from './objects.ts';
@@ -274,17 +275,17 @@ class DiskBundleStore implements BundleStore {
     if (missing.length === 0) return;
     const { selection, chunks } = await abortable(open(selectionOf(manifest, missing)), signal);
     const files = selectedFiles(manifest, selection);
-    const wanted = new Map(missing.map((file) => [fileContentKey(file), file]));
+    const wanted = new Map<string, FileEntry>();
+    await forEachInSlices(missing, (file) => wanted.set(fileContentKey(file), file));
     const kept = new Set<FileEntry>();
+    const arriving: FileEntry[] = [];
     // A file in the stream can replace a missing one with the same content, whatever its mode.
-    const arriving = files.map((file) => {
+    await forEachInSlices(files, (file) => {
       const key = fileContentKey(file);
       const same = wanted.get(key);
-      if (same === undefined) return file;
-      const standIn = { ...file, isExecutable: same.isExecutable };
-      wanted.delete(key);
-      kept.add(standIn);
-      return standIn;
+      const standIn = same === undefined ? file : { ...file, isExecutable: same.isExecutable };
+      if (wanted.delete(key)) kept.add(standIn);
+      arriving.push(standIn);
     });
     // Files are kept even if the stream fails later, so that a retry requests fewer.
     const content = inflate(chunks, files, signal);

@@ -1,4 +1,5 @@
 import { rm } from 'node:fs/promises';
+import { getOrCreate } from '@muster/core';
 import type { FileEntry } from '@muster/core/files';
 import { splitDiskBatches, diskBatchLimits } from '../disk/disk.ts';
 import type { DiskIoThread } from '../disk/disk.ts';
@@ -6,6 +7,7 @@ import type { FileSliceWrite, MtimeUpdate } from '../disk/operations.ts';
 import { FileHasher } from '../stream/file-hasher.ts';
 import { corruptStreamError, streamTooLongError } from '../stream/inflate.ts';
 import { fileMismatchError } from '../stream/pack.ts';
+import { forEachInSlices } from './in-slices.ts';
 import { fileContentKey, contentFileName, withExecBitFlipped } from './layout.ts';
 import type { BundleStorePaths } from './layout.ts';
 import { readVerifiedFiles } from './read-files.ts';
@@ -34,12 +36,19 @@ export class ContentAddressedStore {
 
   async findMissing(files: readonly FileEntry[]): Promise<MissingBundleFiles> {
     const corruptFiles: CorruptFile[] = [];
-    const absent = withoutDuplicates(await this.#absent(files, corruptFiles));
-    const absentTwins = await this.#absent(absent.map(withExecBitFlipped), corruptFiles);
-    const nowhere = new Set(absentTwins.map(fileContentKey));
-    const toFetch = absent.filter((file) => nowhere.delete(fileContentKey(file)));
-    const fetched = new Set(toFetch);
-    return { toFetch, toCopy: absent.filter((file) => !fetched.has(file)), corruptFiles };
+    const absent = await withoutDuplicates(await this.#absent(files, corruptFiles));
+    const twins: FileEntry[] = [];
+    await forEachInSlices(absent, (file) => twins.push(withExecBitFlipped(file)));
+    const absentTwins = await this.#absent(twins, corruptFiles);
+    const nowhere = new Set<string>();
+    await forEachInSlices(absentTwins, (file) => nowhere.add(fileContentKey(file)));
+
+    const toFetch: FileEntry[] = [];
+    const toCopy: FileEntry[] = [];
+    await forEachInSlices(absent, (file) => {
+      (nowhere.delete(fileContentKey(file)) ? toFetch : toCopy).push(file);
+    });
+    return { toFetch, toCopy, corruptFiles };
   }
 
   /**
@@ -161,9 +170,10 @@ export class ContentAddressedStore {
   }
 }
 
-function withoutDuplicates(files: readonly FileEntry[]): FileEntry[] {
-  const seen = new Set<string>();
-  return files.filter((file) => seen.size < seen.add(contentFileName(file)).size);
+async function withoutDuplicates(files: readonly FileEntry[]): Promise<FileEntry[]> {
+  const byName = new Map<string, FileEntry>();
+  await forEachInSlices(files, (file) => getOrCreate(byName, contentFileName(file), () => file));
+  return [...byName.values()];
 }
 
 const maxAheadSeconds = 600;
