@@ -71,6 +71,12 @@ test('a pattern that matches no test fails the run', () => {
   expect(runTests(['--lab', '-t', 'nomatch'])).toMatchObject({ status: 1, output });
 });
 
+test('a path that matches no file is refused', () => {
+  write({ 'a.test.ts': passing });
+  const output = expect.stringMatching(/^test: no test file .* matches 'packages\/b'/);
+  expect(runTests(['packages/b'])).toMatchObject({ status: 1, output });
+});
+
 test('a path is refused if all its tests belong to other tiers', () => {
   write({ 'a.int.test.ts': passing, 'b.int.test.ts': `// suite: nightly\n${passing}` });
   const file = 'packages/a/src/b.int.test.ts';
