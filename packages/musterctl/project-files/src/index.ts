@@ -4,7 +4,7 @@ export type { ComposeClusterFacts } from './compose/load-project.ts';
 export type { ComposeDirectory } from './compose/read-compose.ts';
 export { composeTargetName, findLosses } from './compose/translate-project.ts';
 export type { Translation } from './compose/translate-project.ts';
-export type { BuildSettings } from './directory/build-settings.ts';
+export type { BuilderSettings, BuildSettings, ImageSettings } from './directory/build-settings.ts';
 export { diskFileReader, findRepositoryRoot, isUnderRoot } from './directory/disk-tree.ts';
 export {
   compareByCodeUnit,

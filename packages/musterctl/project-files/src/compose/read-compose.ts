@@ -76,6 +76,10 @@ function readSettings(project: ComposeProject, layers: readonly ComposeLayer[]) 
       const message = 'a Compose project takes "build" only in its services: remove it here';
       report({ kind: 'unused', ...settings.build.place, message });
     }
+    if (typeof settings.images === 'object') {
+      const message = 'the images of a Compose project are built on this computer: remove "images"';
+      report({ kind: 'unused', ...settings.images.place, message });
+    }
     return settings;
   });
 }

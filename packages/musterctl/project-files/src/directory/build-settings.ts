@@ -3,19 +3,29 @@ import { readFileSources } from '@muster/core/files';
 import type { OptionWithLocation } from './merge-options.ts';
 import type { FileLocation, ProblemCallback } from './problems.ts';
 
-/** The `build:` of a muster.yaml. */
-export interface BuildSettings {
+/** What `build:` and `images:` have in common. */
+export interface BuilderSettings {
   readonly place: FileLocation;
-  /** The folder of the sources, relative to muster.yaml. */
-  readonly source: string;
-  readonly command: string;
-  /** The entries of `files:`, as `Files=` lines. */
-  readonly files: readonly OptionWithLocation[];
   /** Names of `musterctl env`, each with an optional `*` at its end. */
   readonly variables: readonly string[];
   /** If null, the limit depends on the machine's free memory. */
   readonly memoryBytes: number | null;
   readonly timeoutMs: number;
+}
+
+/** The `build:` of a muster.yaml. */
+export interface BuildSettings extends BuilderSettings {
+  /** The folder of the sources, relative to muster.yaml. */
+  readonly source: string;
+  readonly command: string;
+  /** The entries of `files:`, as `Files=` lines. */
+  readonly files: readonly OptionWithLocation[];
+}
+
+/** The `images:` of a muster.yaml, with which a machine builds each `Image=build:`. */
+export interface ImageSettings extends BuilderSettings {
+  /** Build arguments, as `NAME=VALUE`. */
+  readonly args: readonly string[];
 }
 
 /** A value in muster.yaml. `text` is null for a list, which has `items`, and for a mapping. */
@@ -25,55 +35,93 @@ export interface YamlValue {
   readonly items?: readonly YamlValue[];
 }
 
-const keys = ['command', 'source', 'files', 'variables', 'memory', 'timeout'];
+type YamlValues = ReadonlyMap<string, YamlValue>;
+
+const builderKeys = ['variables', 'memory', 'timeout'];
 const defaultTimeoutMs = 20 * 60_000;
 const maxTimeoutMs = 24 * 3_600_000;
 const minMemoryBytes = 16 * 1024 ** 2;
 
 /** Validates the keys of `build:`. Invalid ones are reported, and get their defaults. */
 export function readBuildSettings(
-  values: ReadonlyMap<string, YamlValue>,
+  values: YamlValues,
   place: FileLocation,
   report: ProblemCallback,
 ): BuildSettings {
-  const refuse = (where: FileLocation, message: string): null => {
-    report({ kind: 'invalid', ...where, message });
-    return null;
-  };
-  const read = <T>(key: string, parse: (text: string) => T | null, wanted: string): T | null => {
-    const value = values.get(key);
-    if (value === undefined) return null;
-    return parse(value.text ?? '') ?? refuse(value.place, `the ${key} of a build is ${wanted}`);
-  };
-  const list = (key: string, problemOf: (text: string) => string | null) => {
-    const value = values.get(key);
-    return (value?.items ?? (value === undefined ? [] : [value])).flatMap((item) => {
-      const text = item.text ?? '';
-      const problem = problemOf(text);
-      return (problem === null ? { ...item.place, text } : refuse(item.place, problem)) ?? [];
-    });
-  };
-
-  for (const [key, value] of values) {
-    if (keys.includes(key)) continue;
-    refuse(value.place, `the key "${key}" is unknown: a build has only ${keys.join(', ')}`);
-  }
-  if (!values.has('command')) refuse(place, 'the build has no command: add "command: make"');
+  const keys = new KeyReader(values, report);
+  keys.allowOnly('a build', ['command', 'source', 'files', ...builderKeys]);
+  if (!values.has('command')) keys.refuse(place, 'the build has no command: add "command: make"');
 
   return {
-    place,
-    command: read('command', parseText, 'a line for the shell, such as "make"') ?? '',
-    source: read('source', parseText, 'a folder, such as ".."') ?? '..',
-    files: list('files', filesProblem).map(({ text, path, line }) => ({
+    command: keys.read('command', parseText, 'a line for the shell, such as "make"') ?? '',
+    source: keys.read('source', parseText, 'a folder, such as ".."') ?? '..',
+    files: keys.list('files', filesProblem).map(({ text, path, line }) => ({
       ...filesOption(text),
       path,
       line: line ?? 1,
     })),
-    variables: list('variables', variableProblem).map(({ text }) => text),
-    memoryBytes: read('memory', parseMemory, 'a size from 16M up, such as 1G'),
-    timeoutMs:
-      read('timeout', parseTimeout, 'a time from 1s to 24h, such as 20min') ?? defaultTimeoutMs,
+    ...readBuilderSettings(keys, place),
   };
+}
+
+/** Does the same for the keys of `images:`. */
+export function readImageSettings(
+  values: YamlValues,
+  place: FileLocation,
+  report: ProblemCallback,
+): ImageSettings {
+  const keys = new KeyReader(values, report);
+  keys.allowOnly('"images"', ['args', ...builderKeys]);
+  const args = keys.list('args', argumentProblem).map(({ text }) => text);
+  return { args, ...readBuilderSettings(keys, place) };
+}
+
+function readBuilderSettings(keys: KeyReader, place: FileLocation): BuilderSettings {
+  const timeout = 'a time from 1s to 24h, such as 20min';
+  return {
+    place,
+    variables: keys.list('variables', variableProblem).map(({ text }) => text),
+    memoryBytes: keys.read('memory', parseMemory, 'a size from 16M up, such as 1G'),
+    timeoutMs: keys.read('timeout', parseTimeout, timeout) ?? defaultTimeoutMs,
+  };
+}
+
+class KeyReader {
+  readonly #values: YamlValues;
+  readonly #report: ProblemCallback;
+
+  constructor(values: YamlValues, report: ProblemCallback) {
+    this.#values = values;
+    this.#report = report;
+  }
+
+  allowOnly(owner: string, keys: readonly string[]): void {
+    for (const [key, { place }] of this.#values) {
+      if (keys.includes(key)) continue;
+      this.refuse(place, `the key "${key}" is unknown: ${owner} has only ${keys.join(', ')}`);
+    }
+  }
+
+  read<T>(key: string, parse: (text: string) => T | null, wanted: string): T | null {
+    const value = this.#values.get(key);
+    if (value === undefined) return null;
+    const problem = `the ${key} of a build is ${wanted}`;
+    return parse(value.text ?? '') ?? this.refuse(value.place, problem);
+  }
+
+  list(key: string, problemOf: (text: string) => string | null) {
+    const value = this.#values.get(key);
+    return (value?.items ?? (value === undefined ? [] : [value])).flatMap(({ place, text }) => {
+      const problem = problemOf(text ?? '');
+      if (problem === null) return { ...place, text: text ?? '' };
+      return this.refuse(place, problem) ?? [];
+    });
+  }
+
+  refuse(place: FileLocation, message: string): null {
+    this.#report({ kind: 'invalid', ...place, message });
+    return null;
+  }
 }
 
 function parseText(text: string): string | null {
@@ -104,4 +152,9 @@ function filesProblem(text: string): string | null {
 function variableProblem(text: string): string | null {
   if (/^(?:[A-Za-z_]\w*\*?|\*)$/.test(text)) return null;
   return '"variables" is a list of names from "musterctl env", such as [NPM_TOKEN, NEXT_PUBLIC_*]';
+}
+
+function argumentProblem(text: string): string | null {
+  if (/^[A-Za-z_][\w.-]*=[^\0]{0,4000}$/.test(text)) return null;
+  return '"args" is a list such as [NODE_VERSION=22, FLAVOUR=slim]. For a value from "musterctl env", put its name into "variables"';
 }

@@ -11,8 +11,8 @@ import {
   yamlLimitProblem,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
-import { readBuildSettings } from './build-settings.ts';
-import type { BuildSettings, YamlValue } from './build-settings.ts';
+import { readBuildSettings, readImageSettings } from './build-settings.ts';
+import type { BuildSettings, ImageSettings, YamlValue } from './build-settings.ts';
 import { fullUnitName } from './file-names.ts';
 import { DirectorySizeError } from './problems.ts';
 import type { FileLocation, ProblemCallback } from './problems.ts';
@@ -22,6 +22,7 @@ export interface ProjectSettings {
   readonly project: string | null;
   readonly environment?: string;
   readonly build?: BuildSettings;
+  readonly images?: ImageSettings | 'local';
   readonly together?: { readonly isOn: boolean; readonly path: string };
   readonly units: ReadonlyMap<string, MusterYamlUnitEntry>;
 }
@@ -89,6 +90,7 @@ class SettingsParser {
     let project: string | null = null;
     let environment: string | null = null;
     let build: BuildSettings | null = null;
+    let images: ImageSettings | 'local' | null = null;
     let together: boolean | null = null;
     let units = new Map<string, MusterYamlUnitEntry>();
     const [error] = this.#document.errors;
@@ -102,11 +104,12 @@ class SettingsParser {
       else if (key === 'environment') environment = this.#name(value, place, key);
       else if (key === 'units') units = this.#units(value);
       else if (key === 'build') build = this.#build(value, place);
+      else if (key === 'images') images = this.#images(value, place);
       else if (key === 'together') together = this.#together(value, place);
       else
         this.#refuse(
           place,
-          `the key "${key}" is unknown: there are only project, environment, units, build and together`,
+          `the key "${key}" is unknown: there are only project, environment, units, build, images and together`,
         );
     }
     return {
@@ -114,6 +117,7 @@ class SettingsParser {
       units,
       ...(environment !== null && { environment }),
       ...(build && { build }),
+      ...(images && { images }),
       ...(together !== null && { together: { isOn: together, path: this.#path } }),
     };
   }
@@ -124,11 +128,25 @@ class SettingsParser {
   }
 
   #build(node: unknown, place: FileLocation): BuildSettings | null {
-    const pairs = this.#yaml.isMap(node)
-      ? [...this.#pairs(node, 'command: make')]
-      : [{ key: 'command', value: node, place }];
-    const values = pairs.map((pair) => [pair.key, this.#value(pair.value, pair.place)] as const);
-    return readBuildSettings(new Map(values), place, this.#report);
+    const values = this.#values(node) ?? new Map([['command', this.#value(node, place)]]);
+    return readBuildSettings(values, place, this.#report);
+  }
+
+  #images(node: unknown, place: FileLocation): ImageSettings | 'local' | null {
+    if (this.#text(node) === 'local') return 'local';
+    const values = this.#text(node) === 'cluster' ? new Map() : this.#values(node);
+    if (values !== null) return readImageSettings(values, place, this.#report);
+    return this.#refuse(
+      place,
+      'images says where Image=build: is built: write cluster, local, or keys such as "variables: [NPM_TOKEN]" below it',
+    );
+  }
+
+  /** Returns null if the node is no mapping. */
+  #values(node: unknown): Map<string, YamlValue> | null {
+    if (!this.#yaml.isMap(node)) return null;
+    const pairs = [...this.#pairs(node, 'memory: 1G')];
+    return new Map(pairs.map(({ key, value, place }) => [key, this.#value(value, place)]));
   }
 
   #value(node: unknown, place: FileLocation): YamlValue {

@@ -18,7 +18,7 @@ import {
   withCanonicalSpelling,
 } from '@muster/core';
 import type { DesiredState, UnitFile, UnitOption } from '@muster/core';
-import type { BuildSettings } from './build-settings.ts';
+import type { BuildSettings, ImageSettings } from './build-settings.ts';
 import { withDependencyLinks } from './dependency-links.ts';
 import { diskFileReader } from './disk-tree.ts';
 import { compareByCodeUnit } from './file-names.ts';
@@ -46,6 +46,8 @@ export interface ParsedUnitDirectory {
   readonly environment?: string;
   /** The `build:` of the last layer that has one. */
   readonly build?: BuildSettings;
+  /** Likewise `images:`, unless that is `local`. */
+  readonly images?: ImageSettings;
   /** The muster.yaml that says `together: yes`. `selectDeployment` ties the units. */
   readonly keptTogetherBy?: string;
   /** The units, sorted by name. They include templates and the requested instances. */
@@ -124,6 +126,7 @@ function inspect(
   const project = settings.findLast((each) => each.project !== null)?.project ?? null;
   const environment = settings.findLast((each) => each.environment !== undefined)?.environment;
   const build = settings.findLast((each) => each.build !== undefined)?.build;
+  const images = settings.findLast((each) => each.images !== undefined)?.images;
   const together = settings.findLast((each) => each.together !== undefined)?.together;
   return {
     project,
@@ -131,6 +134,7 @@ function inspect(
     problems,
     ...(environment !== undefined && { environment }),
     ...(build && { build }),
+    ...(typeof images === 'object' && { images }),
     ...(together?.isOn && { keptTogetherBy: together.path }),
   };
 }
