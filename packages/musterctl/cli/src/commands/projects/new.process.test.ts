@@ -80,6 +80,7 @@ test('the migration and the worker of a Dockerfile get its image and the databas
   expect(await run(`new container --project shop ${parts}`)).toMatchObject({ status: 0 });
 
   expect(read('units/shop-web@.container')).toContain('\nPublishPort=${PORT}:3000\n');
+  expect(read('units/shop-web@.container')).toMatch(/^Sysctl=.*unprivileged_port_start=0$/m);
   for (const unit of ['web@', 'migrate', 'worker'])
     expect(read(`units/shop-${unit}.container`)).toMatch(
       /^Image=build:\.\.$.*--env=DB_\* --env=PGHOST$.*--env=REDIS_\*$/ms,
