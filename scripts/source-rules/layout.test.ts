@@ -27,7 +27,7 @@ const order: Readonly<Record<string, string>> = {
   servers: 'dev-etcd members health maintenance backups notices',
   membership: 'setup address join restore',
   daemon: 'service-manager presence reload',
-  'project-files': 'disk directory environments compose',
+  'project-files': 'disk directory environments compose dockerfile',
   'cli-base': 'args output connection progress',
   artifacts: 'files builds environments compose file-changes',
   'new-project': '',

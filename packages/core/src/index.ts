@@ -474,7 +474,12 @@ export {
   withImagePins,
 } from './quadlet/pinned-images.ts';
 export type { ImagePin } from './quadlet/pinned-images.ts';
-export { noQuadletReason, podmanMismatch, unsupportedKeyReason } from './quadlet/podman-version.ts';
+export {
+  isPodmanBefore,
+  noQuadletReason,
+  podmanMismatch,
+  unsupportedKeyReason,
+} from './quadlet/podman-version.ts';
 export {
   embeddedQuadletOptions,
   embeddedSectionPrefix,

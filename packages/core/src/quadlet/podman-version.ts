@@ -77,9 +77,17 @@ export function unsupportedKeyReason(
   return used.flatMap(({ key, since }) => tooOld(podman, since, `${key} needs`) ?? [])[0] ?? null;
 }
 
-function tooOld(podman: string, since: string, whatNeeds: string): string | null {
-  const version = /^\d+\.\d+/.exec(podman)?.[0] ?? since;
+/** Compares the major and minor numbers. A version that cannot be read counts as new enough. */
+export function isPodmanBefore(podman: string, since: string): boolean {
   const rank = (text: string): number => text.split('.').reduce((sum, n) => sum * 100 + +n, 0);
-  if (rank(version) >= rank(since)) return null;
-  return `has podman ${version}, and ${whatNeeds} ${since} or later`;
+  return rank(majorAndMinor(podman) ?? since) < rank(since);
+}
+
+function majorAndMinor(podman: string): string | undefined {
+  return /^\d+\.\d+/.exec(podman)?.[0];
+}
+
+function tooOld(podman: string, since: string, whatNeeds: string): string | null {
+  if (!isPodmanBefore(podman, since)) return null;
+  return `has podman ${majorAndMinor(podman)}, and ${whatNeeds} ${since} or later`;
 }
