@@ -17,6 +17,14 @@ test.each([
   ['a.b', 'axb', false],
   ['a\\*', 'ab', false],
   ['.', 'a', false],
+  ['*\n!src', 'src/a/b', false],
+  ['*\n!src', 'srcs/a', true],
+  ['*\n!src', '.env', true],
+  ['**\n!/src/', 'src/a', false],
+  ['**/*\n! ./src/**', 'src/a/b', false],
+  ['*\n!src\n**/*.log', 'src/a.log', true],
+  ['**.md', 'notes/page.md', true],
+  ['*\n!**.go', 'src/main.go', false],
 ])('with %j, the file %s is left out: %s', (rules, path, expected) => {
   expect(parseDockerignore(rules)(path, false)).toBe(expected);
 });
@@ -24,6 +32,7 @@ test.each([
 test.each([
   ['node_modules\n!tmp/.keep', 'node_modules', true],
   ['*\n!src/main', 'src', false],
+  ['**\n!./src/main/', 'src', false],
   ['*\n!**/*.go', 'src', false],
   ['*\n!src/*/main', 'src/a', false],
   ['*\n!src/*.go', 'notes', true],

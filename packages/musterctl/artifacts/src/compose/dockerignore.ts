@@ -31,6 +31,8 @@ function ruleOf(line: string): Rule {
   const isException = line.startsWith('!');
   const text = posix.normalize(line.slice(isException ? 1 : 0).trim()).replace(/^\/|\/$/g, '');
   const source = text.replace(/\*\*\/?|\[[^\]]+\]|\\?./g, (token, at: number) => {
+    // Docker compares a plain text after a leading `**`, as in `**.md`, with the end of the path.
+    if (token === '**' && /^\*\*[^*?[\\]*$/.test(text)) return '.*';
     if (token.startsWith('**')) return at + token.length === text.length ? '.*' : '(?:.*/)?';
     if (token === '*') return '[^/]*';
     if (token === '?') return '[^/]';
