@@ -3,7 +3,12 @@ import type { DockerfileInstruction } from './parse-dockerfile.ts';
 
 export type StageInstruction = ReturnType<typeof scanDockerfile>[number];
 
-type Mount = Partial<Record<'type' | 'id' | 'from' | 'source' | 'target' | 'env', string>>;
+export type Mount = Partial<
+  Record<
+    'type' | 'id' | 'from' | 'source' | 'target' | 'env' | 'required' | 'sharing' | 'size',
+    string
+  >
+>;
 
 const mountAliases = new Map([
   ['src', 'source'],

@@ -1,6 +1,6 @@
 import { isPodmanBefore } from '@muster/core';
 import { findNeededStages, flagValues, mountsOf } from './stages.ts';
-import type { StageInstruction } from './stages.ts';
+import type { Mount, StageInstruction } from './stages.ts';
 
 interface Syntax {
   readonly name: string;
@@ -11,9 +11,14 @@ interface Syntax {
 }
 
 const hasFlag =
-  (name: string) =>
+  (name: string, harmless?: string) =>
   ({ flags }: StageInstruction): boolean =>
-    flags.some((flag) => flag.split('=')[0] === name);
+    flags.some((flag) => flag.split('=')[0] === name && flag !== harmless);
+
+const hasMount =
+  (type: string, test: (mount: Mount) => boolean) =>
+  (instruction: StageInstruction): boolean =>
+    mountsOf(instruction).some((mount) => mount.type === type && test(mount));
 
 const syntaxes: readonly Syntax[] = [
   {
@@ -21,6 +26,12 @@ const syntaxes: readonly Syntax[] = [
     since: '5.0',
     isIn: ({ hasHeredoc }) => hasHeredoc,
     remedy: 'Join the commands with &&, or put the text into a file and COPY that.',
+  },
+  {
+    name: 'A blank after <<',
+    since: '5.6',
+    isIn: ({ hasHeredoc, rest }) => hasHeredoc && /(?:^|\s)\d*<<-?\s/.test(rest),
+    remedy: 'Remove the blank, as in <<EOF.',
   },
   {
     name: '--exclude',
@@ -31,13 +42,13 @@ const syntaxes: readonly Syntax[] = [
   {
     name: '--parents',
     since: '5.5',
-    isIn: hasFlag('--parents'),
+    isIn: hasFlag('--parents', '--parents=false'),
     remedy: 'Write one COPY for each folder, such as COPY app/package.json app/.',
   },
   {
     name: 'A secret mount with env=',
     since: '6.0',
-    isIn: (each) => mountsOf(each).some(({ type, env }) => type === 'secret' && env !== undefined),
+    isIn: hasMount('secret', ({ env }) => env !== undefined),
     remedy: 'Remove env=, and begin the command with export NAME="$(cat /run/secrets/ID)" &&.',
   },
   {
@@ -45,6 +56,66 @@ const syntaxes: readonly Syntax[] = [
     since: null,
     isIn: (each) => flagValues(each, 'chmod').some((mode) => /^[ugoa]*[-+=]/.test(mode)),
     remedy: 'Write an octal mode, such as --chmod=755, or add a RUN chmod.',
+  },
+  {
+    name: 'A secret mount without id=',
+    since: '6.0',
+    isIn: hasMount('secret', ({ id }) => id === undefined),
+    remedy: 'Add id=NAME.',
+  },
+  {
+    name: '--start-interval',
+    since: '5.1',
+    isIn: hasFlag('--start-interval'),
+    remedy: 'Remove it.',
+  },
+  {
+    name: 'A cache mount with sharing=private',
+    since: null,
+    isIn: hasMount('cache', ({ sharing }) => sharing === 'private'),
+    remedy: 'Write sharing=locked.',
+  },
+  {
+    name: 'A tmpfs mount with size=',
+    since: null,
+    isIn: hasMount('tmpfs', ({ size }) => size !== undefined),
+    remedy: 'Remove size=.',
+  },
+  {
+    name: 'A required SSH mount',
+    since: null,
+    isIn: hasMount('ssh', ({ required }) => required === '' || required === 'true'),
+    remedy: 'The builder has no SSH agent, so pass the key in a secret mount.',
+  },
+  {
+    name: 'ADD from git over SSH',
+    since: null,
+    isIn: ({ keyword, rest }) => keyword === 'ADD' && /^(?:git@[^/\s]+:|ssh:\/\/)/.test(rest),
+    remedy: 'Use RUN git clone, with the key in a secret mount.',
+  },
+  {
+    name: '--keep-git-dir',
+    since: null,
+    isIn: hasFlag('--keep-git-dir', '--keep-git-dir=false'),
+    remedy: 'Use RUN git clone.',
+  },
+  {
+    name: '--unpack',
+    since: null,
+    isIn: hasFlag('--unpack'),
+    remedy: 'Remove it, and unpack a download with RUN tar. COPY leaves a local archive packed.',
+  },
+  {
+    name: 'RUN --security',
+    since: null,
+    isIn: hasFlag('--security'),
+    remedy: 'Remove it.',
+  },
+  {
+    name: 'RUN --device',
+    since: null,
+    isIn: hasFlag('--device'),
+    remedy: 'Remove it.',
   },
 ];
 
