@@ -48,13 +48,20 @@ export function parseEndpoint(text: string): Endpoint {
   );
 }
 
-/** Creates an error that says in one sentence why musterd cannot be reached. */
-export function unreachableError(endpoint: Endpoint, cause: unknown): UnreachableError {
-  const message = `cannot reach musterd at ${endpoint.shown}: ${explain(endpoint, cause)}`;
-  return new UnreachableError(message, { cause });
+/**
+ * Creates an error that says in one sentence why musterd cannot be reached.
+ * @param hasAnswered - whether the server has responded on this connection before
+ */
+export function unreachableError(
+  endpoint: Endpoint,
+  cause: unknown,
+  hasAnswered = false,
+): UnreachableError {
+  const why = explain(endpoint, cause, hasAnswered);
+  return new UnreachableError(`cannot reach musterd at ${endpoint.shown}: ${why}`, { cause });
 }
 
-function explain(endpoint: Endpoint, cause: unknown): string {
+function explain(endpoint: Endpoint, cause: unknown, hasAnswered: boolean): string {
   switch (errorCodeOf(cause)) {
     case 'ENOENT':
       return endpoint.shown === 'unix:/run/muster/muster.sock'
@@ -69,7 +76,7 @@ function explain(endpoint: Endpoint, cause: unknown): string {
       return 'the host name is not known';
     case 'ECONNRESET':
     case 'EPIPE':
-      return endpoint.type === 'unix' ? 'the connection was cut' : resetText;
+      return endpoint.type === 'unix' || hasAnswered ? 'the connection was cut' : resetText;
     default:
       return messageOf(cause);
   }

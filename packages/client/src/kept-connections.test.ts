@@ -69,6 +69,18 @@ test('if a kept connection is reset, a read or a plan is repeated, and a write i
   expect(requests.filter((each) => each.includes('destroy'))).toHaveLength(1);
 });
 
+test('a server that has answered is not suspected of wanting TLS', async () => {
+  handle = (req) => req.socket.resetAndDestroy();
+  await expect(write()).rejects.toThrow('does it want https');
+
+  handle = (req, res, isReused) => (isReused ? req.socket.resetAndDestroy() : res.end('{}'));
+  await read();
+  await expect(write()).rejects.toThrow(/the connection was cut$/);
+
+  handle = (req, res) => res.write('{', () => req.socket.end());
+  await expect(write()).rejects.toThrow(/the connection was cut$/);
+});
+
 test('a write does not use a connection that the server has ended with its response', async () => {
   handle = (_, res) => res.setHeader('Connection', 'close').end('{}');
   for (let i = 0; i < 5; i += 1) await write();

@@ -354,7 +354,7 @@ function sendOnce(
       // The other machine may have closed a kept connection, or have rebooted.
       if (request.reusedSocket && !hasResponse && mayRepeat(options, call, { cause, isSent }))
         return resolve(sendOnce(options, call, limitMs));
-      const error = connectionError(options, cause);
+      const error = connectionError(options, cause, request.reusedSocket);
       reject(isSent ? error : new NotSentError(error.message, { cause }));
     };
     setTimeouts(request, options.endpoint, call);
@@ -409,13 +409,17 @@ export async function* readResponseBody(
   try {
     for await (const piece of response) if (Buffer.isBuffer(piece)) yield piece;
   } catch (cause) {
-    throw connectionError(options, cause);
+    throw connectionError(options, cause, true);
   }
 }
 
-function connectionError({ endpoint, agent }: TransportOptions, cause: unknown): UnreachableError {
+function connectionError(
+  { endpoint, agent }: TransportOptions,
+  cause: unknown,
+  hasAnswered: boolean,
+): UnreachableError {
   if (cause instanceof UnreachableError) return cause;
-  return unreachableError(endpoint, agent?.failure ?? cause);
+  return unreachableError(endpoint, agent?.failure ?? cause, hasAnswered);
 }
 
 function open({ endpoint, agent }: TransportOptions, options: RequestOptions): ClientRequest {
