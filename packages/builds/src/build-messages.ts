@@ -1,6 +1,7 @@
 import { formatBytes } from '@muster/core';
-import { buildInCiAdvice } from './choose-machine.ts';
+import { buildElsewhereAdvice } from './choose-machine.ts';
 import { findOlderMachine, findOtherDistribution } from './older-machine.ts';
+import { settingsPlaceOf } from './run-builder.ts';
 import type { BuilderSpec } from './run-builder.ts';
 
 type Machine = BuilderSpec['machine'];
@@ -31,12 +32,15 @@ const maxWithheldNames = 8;
 const looksMeantForBuild = /PUBLIC|^(?:VITE|REACT_APP|VUE_APP|GATSBY|NODE|NPM)_/;
 
 /** Names the project's variables that a build does not get. Null if there are none. */
-export function withheldVariablesNote(withheld: readonly string[]): string | null {
+export function withheldVariablesNote(
+  withheld: readonly string[],
+  spec: Pick<BuilderSpec, 'image'> = {},
+): string | null {
   if (withheld.length === 0) return null;
   const rank = (name: string): number => (looksMeantForBuild.test(name) ? 0 : 1);
   const shown = withheld.toSorted((a, b) => rank(a) - rank(b)).slice(0, maxWithheldNames);
   const more = withheld.length > shown.length ? ` and ${withheld.length - shown.length} more` : '';
-  return `note: the build does not get ${shown.join(', ')}${more}. If it needs one, add it to "variables:" under "build:" in muster.yaml.`;
+  return `note: the build does not get ${shown.join(', ')}${more}. If it needs one, add it to "variables:" ${settingsPlaceOf(spec)}.`;
 }
 
 /** Warns of a machine on which the output of a build may not run. Null if there is none. */
@@ -54,21 +58,24 @@ export function otherSystemWarning(builtOn: Machine, machines: readonly Machine[
  * @param passed - the variables that the build has got
  */
 export function buildFailureText(
-  spec: Pick<BuilderSpec, 'machine' | 'memoryBytes' | 'limits'>,
+  spec: Pick<BuilderSpec, 'machine' | 'memoryBytes' | 'limits' | 'image'>,
   [code, status, ...missing]: readonly string[],
   clues: BuildClues,
   passed: readonly string[],
 ): string {
   const { machine, memoryBytes, limits } = spec;
   const { hostname } = machine;
+  const elsewhere = buildElsewhereAdvice(spec);
   if (code === 'no-disk')
-    return `${hostname} has too little disk space for the build: free some, or ${buildInCiAdvice}`;
+    return `${hostname} has too little disk space for the build: free some, or ${elsewhere}`;
   if (code === 'out-of-memory' && memoryBytes === limits?.memoryBytes)
-    return `the build needs more than the project's quota of ${formatBytes(memoryBytes)} of memory: have an admin raise it with "musterctl limits set", or ${buildInCiAdvice}`;
+    return `the build needs more than the project's quota of ${formatBytes(memoryBytes)} of memory: have an admin raise it with "musterctl limits set", or ${elsewhere}`;
   if (code === 'out-of-memory')
-    return `the build needs more than ${formatBytes(memoryBytes)} of memory: raise "memory:" under "build:" in muster.yaml, or ${buildInCiAdvice}`;
+    return `the build needs more than ${formatBytes(memoryBytes)} of memory: raise "memory:" ${settingsPlaceOf(spec)}, or ${elsewhere}`;
 
   const failure = `the build has failed with status ${status}`;
+  // The hints below name the command and the machine's programs, which an image does not use.
+  if (spec.image) return failure;
   if (clues.has('heap')) {
     // The rest is for the memory that Node.js needs outside of its heap.
     const heapMebibytes = Math.floor((memoryBytes * 0.75) / 1024 ** 2);

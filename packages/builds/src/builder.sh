@@ -9,7 +9,7 @@
 # The output of the build's command goes to standard error.
 #
 #   prepare               replies `done`, or `no-memory AVAILABLE` if the limit is more than that
-#   build COMMAND         replies `done`, or why not
+#   build COMMAND ARG...  replies `done`, or why not
 #   list OUTPUT           sends the entries of an output, an empty word, and its files' checksums
 #   send OUTPUT FILE...   sends the contents of these files
 #   clean                 removes everything, and replies `done`, or `empty` if nothing was built here
@@ -98,7 +98,7 @@ kill_when_disk_is_full() {
 run_command() {
   local group watcher status=0
   env --chdir="$work" BUILD_CACHE="$top/cache" HOME="$top/home" TMPDIR="$top/tmp" \
-    setsid sh -ec "$1" </dev/null >&2 9<&- &
+    setsid sh -ec "$1" sh "${@:2}" </dev/null >&2 9<&- &
   group=$!
   kill_when_disk_is_full "$group" </dev/null &>/dev/null 9<&- &
   watcher=$!
@@ -119,7 +119,7 @@ build() {
   if has_disk_space; then
     clean_after_new_release
     copy_sources
-    run_command "$1" || status=$?
+    run_command "$@" || status=$?
   fi
 
   if ! has_disk_space; then
@@ -183,7 +183,7 @@ while read -r step bytes; do
   rm "/dev/shm/request-$$"
   case $step in
     prepare) prepare ;;
-    build) build "${words[0]}" ;;
+    build) build "${words[@]}" ;;
     list) list "${words[0]}" ;;
     send) reply_with print_contents "$work/${words[0]:-.}" "${words[@]:1}" ;;
     clean) clean_and_reply ;;

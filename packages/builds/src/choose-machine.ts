@@ -6,7 +6,15 @@ import type { BuilderSpec } from './run-builder.ts';
 
 export type BuildMachine = Pick<
   MachineBody,
-  'id' | 'hostname' | 'architecture' | 'release' | 'capacity' | 'promised' | 'cordon' | 'awaySince'
+  | 'id'
+  | 'hostname'
+  | 'architecture'
+  | 'release'
+  | 'capacity'
+  | 'promised'
+  | 'cordon'
+  | 'awaySince'
+  | 'podman'
 >;
 
 interface BuildNeeds {
@@ -15,24 +23,30 @@ interface BuildNeeds {
   /** The `memory:` of muster.yaml. Without it, the build gets what the machine has free. */
   readonly memoryBytes: number | null;
   readonly limits: BuilderSpec['limits'];
+  readonly image?: BuilderSpec['image'];
 }
 
 const mebibyte = 1024 ** 2;
 const leastDefaultBytes = 256 * mebibyte;
 const mostDefaultBytes = 2048 * mebibyte;
 
-export const buildInCiAdvice = 'build in CI, and apply its result without "build:"';
+export function buildElsewhereAdvice({ image }: Pick<BuilderSpec, 'image'>): string {
+  return image
+    ? 'build on your computer or in CI, with "images: local"'
+    : 'build in CI, and apply its result without "build:"';
+}
 
 /**
  * Chooses the machine of a build, and its memory limit. It has the oldest release, because a program
- * usually runs on later releases, but not on earlier ones. Among machines with equal room, each project
+ * usually runs on later releases, but not on earlier ones. An image brings its own libraries, so it
+ * gets the newest podman instead. Among machines with equal room, each project
  * has a fixed order, so that builds from any computer find the cache of the last one.
  * @param measured - the usable memory of machines that have turned out to have less than expected
  * @throws {CommandFailedError} if no machine has room
  */
 export function chooseBuildMachine(
   machines: readonly BuildMachine[],
-  { project, architecture, memoryBytes, limits }: BuildNeeds,
+  { project, architecture, memoryBytes, limits, image }: BuildNeeds,
   measured: ReadonlyMap<string, number>,
 ): Pick<BuilderSpec, 'machine' | 'memoryBytes'> {
   const allowed = machines.filter(({ id }) => limits?.machines.includes(id) ?? true);
@@ -41,17 +55,17 @@ export function chooseBuildMachine(
       `no machine can build within the limits of ${project}: it must match --machines and be able to enforce --connect, see "musterctl limits"`,
     );
   }
-  const usable = allowed.filter(
-    (each) => each.architecture === architecture && each.cordon === null && each.awaySince === null,
-  );
+  const usable = allowed.filter((each) => canBuild(each, architecture));
   if (usable.length === 0) {
     throw new CommandFailedError(
       `no machine with ${architecture} can take the build: "musterctl list-machines" shows which are there, and which are cordoned`,
     );
   }
 
-  const oldest = usable.filter((machine) => findOlderMachine(machine, usable) === undefined);
-  const rooms = oldest.map((machine) => ({
+  const preferred = image
+    ? imageBuildMachines(usable, architecture)
+    : usable.filter((machine) => findOlderMachine(machine, usable) === undefined);
+  const rooms = preferred.map((machine) => ({
     machine,
     free: Math.min(unreservedBytes(machine), measured.get(machine.id) ?? Infinity),
     rank: hash('sha256', `${project} ${machine.id}`),
@@ -64,15 +78,41 @@ export function chooseBuildMachine(
   const enough = memoryBytes ?? Math.max(needed, Math.min(most, ceiling) / 2);
   const chosen = rooms.find(({ free }) => free >= enough);
   if (chosen === undefined) {
-    const which = oldest.length < usable.length ? ' with the oldest release of the system' : '';
+    const kind = image ? 'newest podman' : 'oldest release of the system';
+    const which = preferred.length < usable.length ? ` with the ${kind}` : '';
     throw new CommandFailedError(
-      `no machine${which} has room for the build, which needs ${formatBytes(needed)} of memory, while at most ${formatBytes(most)} is free: ${buildInCiAdvice}`,
+      `no machine${which} has room for the build, which needs ${formatBytes(needed)} of memory, while at most ${formatBytes(most)} is free: ${buildElsewhereAdvice({ image })}`,
     );
   }
   return {
     machine: chosen.machine,
     memoryBytes: memoryBytes ?? Math.min(chosen.free, ceiling),
   };
+}
+
+/**
+ * Returns the machines that may build an image, which all have the same version of podman.
+ * @throws {CommandFailedError} if there is none
+ */
+export function imageBuildMachines(
+  machines: readonly BuildMachine[],
+  architecture: string,
+): BuildMachine[] {
+  const usable = machines.filter((each) => canBuild(each, architecture));
+  const newest = usable
+    .flatMap(({ podman }) => podman ?? [])
+    .sort(new Intl.Collator('en', { numeric: true }).compare)
+    .at(-1);
+  if (newest !== undefined) return usable.filter(({ podman }) => podman === newest);
+  throw new CommandFailedError(
+    `no machine with ${architecture} and podman can build the image: uncordon one, or run "musterctl setup" with --install podman`,
+  );
+}
+
+function canBuild(machine: BuildMachine, architecture: string): boolean {
+  return (
+    machine.architecture === architecture && machine.cordon === null && machine.awaySince === null
+  );
 }
 
 /** Returns how much of a machine's available memory a build may take. The rest is for the services. */

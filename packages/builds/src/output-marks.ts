@@ -16,13 +16,18 @@ export function keyAndMarks(
   key: string,
   project: string,
   machine: Pick<MachineBody, 'id' | 'release'>,
+  isImage = false,
 ): string[] {
-  return [machineMark(project, machine), osReleaseMark(project, machine), key];
+  return [machineMark(project, machine, isImage), osReleaseMark(project, machine), key];
 }
 
 /** Says on which machine the project has been built, and so has a cache. */
-export function machineMark(project: string, { id }: Pick<MachineBody, 'id'>): string {
-  return hash('sha256', JSON.stringify(['built on', project, id]));
+export function machineMark(
+  project: string,
+  { id }: Pick<MachineBody, 'id'>,
+  isImage = false,
+): string {
+  return hash('sha256', JSON.stringify([isImage ? 'image built on' : 'built on', project, id]));
 }
 
 /** Says on which release of the OS an output has been built. */

@@ -14,7 +14,8 @@ import {
 import { readBuildVariables, readWithheldVariables } from './build-variables.ts';
 import type { VariableReader } from './build-variables.ts';
 import type { BuilderChannel } from './builder-channel.ts';
-import { buildInCiAdvice, chooseBuildMachine, usableMemory } from './choose-machine.ts';
+import { buildElsewhereAdvice, chooseBuildMachine, usableMemory } from './choose-machine.ts';
+import { imageCommand, usesVariable } from './image-command.ts';
 import { keyAndMarks } from './output-marks.ts';
 import { readOutputManifest } from './read-output.ts';
 import { withBuilder } from './run-builder.ts';
@@ -46,6 +47,9 @@ export interface BuildContext extends BuilderContext {
   readonly project: string;
 }
 
+export const imagesOnlyForAdmins =
+  'a deployer cannot build an image, because podman builds it as root: have an admin deploy this project, or use "build:", which runs in a sandbox';
+
 /** The number of tries to find a machine whose memory is really free. */
 const maxAttempts = 8;
 /** The manifests of all outputs are in memory at once. */
@@ -58,36 +62,37 @@ const maxManifestsBytes = 2 * bundleLimits.manifestBytes;
  */
 export async function runBuild(context: BuildContext, job: BuildJob): Promise<BuiltOutput[]> {
   const { host, project } = context;
-  const { architecture, memoryBytes, timeoutMs, variables, files } = job;
+  const { architecture, memoryBytes, timeoutMs, variables, files, image } = job;
   const stored = await findStoredOutputs(context, job);
   if (stored !== null) return stored;
 
   const [limits, machines] = await Promise.all([host.buildLimits(project), host.machines()]);
+  if (image && limits !== null) throw new CommandFailedError(imagesOnlyForAdmins);
   const allowed = machines.filter(({ id }) => limits?.machines.includes(id) ?? true);
-  const needs = { project, architecture, memoryBytes, limits };
+  const needs = { project, architecture, memoryBytes, limits, image };
   const hiddenVariables = variables.fingerprint === null ? null : variables.hidden;
   const measured = new Map<string, number>();
 
   for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
     const place = chooseBuildMachine(machines, needs, measured);
-    const spec = { ...place, project, timeoutMs, files, hiddenVariables, limits };
+    const spec = { ...place, project, timeoutMs, files, hiddenVariables, limits, image };
     const result = await buildOn(context, job, spec);
     if (typeof result !== 'number') {
-      const warning = otherSystemWarning(place.machine, allowed);
+      const warning = image ? null : otherSystemWarning(place.machine, allowed);
       if (warning !== null) context.reporter.print(escapeControls(warning));
       return result;
     }
     measured.set(place.machine.id, usableMemory(result));
   }
   throw new CommandFailedError(
-    `no machine has enough free memory for the build: ${buildInCiAdvice}`,
+    `no machine has enough free memory for the build: ${buildElsewhereAdvice(job)}`,
   );
 }
 
 /** Returns the outputs if another build has stored them all since the caller has looked. */
 async function findStoredOutputs(
   { host, project, reporter }: BuildContext,
-  { outputs, rebuild, unusableDigests }: BuildJob,
+  { outputs, rebuild, unusableDigests, image }: BuildJob,
 ): Promise<BuiltOutput[] | null> {
   if (rebuild) return null;
   const bundles = (await host.storedBundles()).filter(
@@ -99,7 +104,7 @@ async function findStoredOutputs(
   const machines = await host.machines();
   const found = outputs.flatMap(({ key }) => {
     for (const machine of machines) {
-      const downloads = keyAndMarks(key, project, machine);
+      const downloads = keyAndMarks(key, project, machine, image !== undefined);
       const bundle = bundles.find((each) => downloads.every((one) => each.downloads.includes(one)));
       if (bundle !== undefined) return { key, digest: bundle.digest, downloads, warnings: [] };
     }
@@ -117,6 +122,7 @@ function buildOn(
   spec: BuilderSpec,
 ): Promise<BuiltOutput[] | number> {
   const { host, reporter, project } = context;
+  const { image } = job;
   const beganAt = performance.now();
   const clues = new BuildClues();
   const log = (line: string): void => {
@@ -138,10 +144,13 @@ function buildOn(
 
     // The cache may be what went wrong, as after an install that skipped an optional package.
     if (job.rebuild) await channel.request('clean', []);
-    const note = withheldVariablesNote(await readWithheldVariables(host, project, variables));
+    const withheld = await readWithheldVariables(host, project, variables);
+    const wanted = withheld.filter((name) => !image || usesVariable(image, name));
+    const note = withheldVariablesNote(wanted, spec);
     if (note !== null) reporter.print(escapeControls(note));
     reporter.print(escapeControls(headingOf(job, spec)));
-    const reply = await channel.request('build', [job.command]);
+    const command = image ? imageCommand(image, variables.passed) : [job.command];
+    const reply = await channel.request('build', command);
     const outputs = reply[0] === 'done' ? await storeOutputs(context, job, spec, channel) : null;
 
     await channel.end();
@@ -150,31 +159,36 @@ function buildOn(
       throw new CommandFailedError(escapeControls(failure));
     }
     const took = formatTimeSpan(Math.max(1000, performance.now() - beganAt));
-    reporter.print(escapeControls(`Built ${project} on ${spec.machine.hostname} in ${took}.`));
+    const built = `Built ${subjectOf(job, spec)} on ${spec.machine.hostname} in ${took}.`;
+    reporter.print(escapeControls(built));
     return outputs;
   });
 }
 
-function headingOf(
-  { variables }: BuildJob,
-  { project, machine, memoryBytes }: BuilderSpec,
-): string {
+function subjectOf({ image, outputs }: BuildJob, { project }: BuilderSpec): string {
+  return (image && outputs[0]?.label) ?? project;
+}
+
+function headingOf(job: BuildJob, spec: BuilderSpec): string {
+  const { variables } = job;
+  const { machine, memoryBytes } = spec;
   const passed =
     variables.passed.length === 0 ? '' : ` and the variables ${variables.passed.join(', ')}`;
-  return `Building ${project} on ${machine.hostname}, with up to ${formatBytes(memoryBytes)} of memory${passed}:`;
+  return `Building ${subjectOf(job, spec)} on ${machine.hostname}, with up to ${formatBytes(memoryBytes)} of memory${passed}:`;
 }
 
 async function storeOutputs(
   { host, project, signal }: BuildContext,
-  { outputs }: BuildJob,
+  { outputs, image }: BuildJob,
   { machine }: BuilderSpec,
   channel: BuilderChannel,
 ): Promise<BuiltOutput[]> {
   // All outputs are checked first, so that a refused build stores none of them.
   const listed = [];
+  const directory = buildCacheDirectoryOf(project, image !== undefined);
   let manifestsBytes = 0;
   for (const output of outputs) {
-    const manifest = await readOutputManifest(channel, output, buildCacheDirectoryOf(project));
+    const manifest = await readOutputManifest(channel, output, directory);
     manifestsBytes += manifest.encoded.length;
     if (manifestsBytes > maxManifestsBytes)
       throw new CommandFailedError('the outputs of the build have too many entries: ship fewer');
@@ -183,7 +197,7 @@ async function storeOutputs(
 
   const stored: BuiltOutput[] = [];
   for (const { key, path, label, manifest } of listed) {
-    const downloads = keyAndMarks(key, project, machine);
+    const downloads = keyAndMarks(key, project, machine, image !== undefined);
     const pack: BundleToStore['pack'] = async (files) => {
       await channel.request('send', [path, ...files.map((file) => file.path)]);
       return channel.data();

@@ -16,7 +16,7 @@ import {
   builderUnitText,
   maxBuilderLoadMs,
 } from '@muster/core/confinement';
-import type { ProjectLimits } from '@muster/core/confinement';
+import type { ImageBuilder, ProjectLimits } from '@muster/core/confinement';
 import { xFilesSectionName } from '@muster/core/files';
 import type {
   BuilderRequest,
@@ -39,6 +39,7 @@ export interface BuilderSpec {
   readonly hiddenVariables: readonly string[] | null;
   /** Set for a deployer, whose builder musterd writes from the project's limits. */
   readonly limits: BuildLimitsBody | null;
+  readonly image?: ImageBuilder | undefined;
 }
 
 interface LoadWait {
@@ -75,17 +76,23 @@ export interface BuilderContext {
 /** Where the builder sees the sources. */
 export const sourcesMountPoint = '/srv/muster-sources';
 
+/** What no request can choose: the limits of a deployer, or root for an admin's image. */
+export interface BuilderRights {
+  readonly limits?: ProjectLimits;
+  readonly image?: ImageBuilder | undefined;
+}
+
 /** Returns the unit file of a builder. The caller has to check a deployer's request first. */
 export function builderFileOf(
   project: string,
   { machine, memoryBytes, hiddenVariables, ...request }: BuilderRequest,
-  limits?: ProjectLimits,
+  { limits, image }: BuilderRights = {},
 ): string {
   const files = request.files.flatMap(({ digest, destination }): UnitOption[] => [
     { section: 'X-Fleet', name: 'Files', value: `input:${destination}` },
     { section: xFilesSectionName, name: 'Tree', value: `sha256:${digest}:${destination}` },
   ]);
-  const settings = { project, machine: { id: machine }, memoryBytes, files };
+  const settings = { project, machine: { id: machine }, memoryBytes, files, image };
   return builderUnitText({ ...settings, hiddenVariables: hiddenVariables ?? null }, limits);
 }
 
@@ -134,7 +141,8 @@ export async function startBuilder(context: BuilderContext, spec: BuilderSpec): 
   const id = randomBytes(4).toString('hex');
   const unit = builderName(project, id);
   const request = { id, machine: machine.id, memoryBytes, files };
-  const operands = [buildCacheDirectoryOf(project), sourcesMountPoint, String(memoryBytes)];
+  const cache = buildCacheDirectoryOf(project, spec.image !== undefined);
+  const operands = [cache, sourcesMountPoint, String(memoryBytes)];
   const words = ['bash', '-c', builderScript, 'builder', ...operands];
   try {
     const { revision } = await host
@@ -196,16 +204,19 @@ function wasInterrupted(result: RemoteExecResult): boolean {
   return result.exit.code !== 'exited' && result.exit.status === constants.signals.SIGTERM;
 }
 
+/** Says where a build's settings are, for messages. */
+export function settingsPlaceOf({ image }: Pick<BuilderSpec, 'image'>): string {
+  return `under "${image ? 'images' : 'build'}:" in muster.yaml`;
+}
+
 /** Returns null if the script has ended normally, because there were no more requests. */
-function whyEndedEarly(
-  result: RemoteExecResult,
-  { machine, timeoutMs }: BuilderSpec,
-): string | null {
+function whyEndedEarly(result: RemoteExecResult, spec: BuilderSpec): string | null {
+  const { machine, timeoutMs } = spec;
   const build = `the build on ${machine.hostname}`;
   if (result.type === 'not-started') return `${build} cannot start: ${result.reason}`;
   if (result.type !== 'exited') return `contact with ${build} is lost (${result.reason})`;
   if (result.stopped === 'timeout')
-    return `${build} is not done after ${formatTimeSpan(timeoutMs)}: raise "timeout:" under "build:" in muster.yaml`;
+    return `${build} is not done after ${formatTimeSpan(timeoutMs)}: raise "timeout:" ${settingsPlaceOf(spec)}`;
   if (result.stopped !== undefined) return `${build} was stopped`;
   const { code, status } = result.exit;
   if (code !== 'exited') return `${build} was killed by signal ${status}`;

@@ -46,6 +46,7 @@ export {
   confinedBuilderProjectOf,
   maxBuilderLoadMs,
 } from './projects/builder-unit.ts';
+export type { ImageBuilder } from './projects/builder-unit.ts';
 export {
   derivePreviewLimits,
   portsPerPreview,

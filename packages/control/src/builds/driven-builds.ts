@@ -140,6 +140,7 @@ function replaces(newer: DrivenBuild, older: DrivenBuild): boolean {
   return (
     newer.project === older.project &&
     newer.job.architecture === older.job.architecture &&
+    (newer.job.image === undefined) === (older.job.image === undefined) &&
     mayCancel(newer.caller, older)
   );
 }

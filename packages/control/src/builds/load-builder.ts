@@ -1,4 +1,5 @@
 import { builderFileOf } from '@muster/builds/run-builder';
+import type { BuilderRights } from '@muster/builds/run-builder';
 import { ConflictError, formatBytes, NotFoundError, variableProblem } from '@muster/core';
 import type { ClusterSnapshot, Origin, UnitRegistry } from '@muster/core';
 import {
@@ -46,7 +47,7 @@ export async function loadBuilder(
   const { snapshot, limits } = await readLimits(writer.units, project);
   const problem = limitsProblem(snapshot, limits, request) ?? contentProblem(request);
   if (problem !== null) throw new RequestError('refused', problem);
-  return writeBuilder(writer, project, request, limits);
+  return writeBuilder(writer, project, request, { limits });
 }
 
 /** Loads a builder without any check, which only an admin's request may skip. */
@@ -54,10 +55,10 @@ export async function writeBuilder(
   writer: BuilderWriter,
   project: string,
   request: BuilderRequest,
-  limits?: ProjectLimits,
+  rights: BuilderRights,
 ): Promise<{ revision: number }> {
   const { id, hiddenVariables = null } = request;
-  const file = builderFileOf(project, request, limits);
+  const file = builderFileOf(project, request, rights);
   writer.budget?.spend('etcd', budgetBytesForUnits(1, [file]));
 
   if (hiddenVariables !== null) await storePoolVariables(writer, project);

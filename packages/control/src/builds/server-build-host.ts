@@ -28,9 +28,10 @@ export function serverBuilderHost(context: ControlContext, caller: BuildCaller):
   return {
     machines: async () => renderMachines(await snapshot()),
     buildLimits: async (project) => (isDeployer ? readBuildLimits(units, project) : null),
-    loadBuilder: ({ project }, request) => {
+    loadBuilder: ({ project, image }, request) => {
       const writer = { ...context, origin: origin(), budget: budgetOfCaller(context, caller) };
-      return (isDeployer ? loadBuilder : writeBuilder)(writer, project, request);
+      if (isDeployer) return loadBuilder(writer, project, request);
+      return writeBuilder(writer, project, request, { image });
     },
     wait: async (wait, read, signal) => {
       const view = await units.cluster();

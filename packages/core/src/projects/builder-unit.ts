@@ -13,7 +13,16 @@ interface BuilderSettings {
   readonly files: readonly UnitOption[];
   /** The project's variables that the build must not get. Null if it gets none at all. */
   readonly hiddenVariables: readonly string[] | null;
+  readonly image?: ImageBuilder | undefined;
 }
+
+/** Marks a builder that runs podman as root, with the path of a login for base images. */
+export interface ImageBuilder {
+  readonly authFile: string | null;
+}
+
+/** The lines of the sandbox that do not keep podman from working. */
+const keptForImages = new Set(['IPAddressDeny', 'MemorySwapMax', 'LimitCORE']);
 
 /** The longest time in which a machine may fetch the files of a builder. */
 export const maxBuilderLoadMs = 10 * 60_000;
@@ -38,20 +47,28 @@ export function confinedBuilderProjectOf(unit: string, text: string): string | n
   return text.includes(`\nSlice=${projectSliceName(project)}\n`) ? project : null;
 }
 
-export function buildCacheDirectoryOf(project: string): string {
-  return `/var/cache/private/muster-build/${project}`;
+/**
+ * Root builds images, so it does that where no other build can write. Nor can a unit of a project
+ * with limits, because no project's name has a `_`.
+ */
+export function buildCacheDirectoryOf(project: string, isOfImages = false): string {
+  return `/var/cache/${isOfImages ? 'muster_images' : 'private/muster-build'}/${project}`;
 }
 
 /**
  * Returns the builder's unit file. It has the sandbox of a project with limits and a user of its
  * own. Without limits it stays in system.slice, because its weights count only beside the services
  * there. With them it is in the project's slice, to which the rules of `--connect` apply.
+ * The builder of an image has the same weights and memory limit, but runs as root.
  */
 export function builderUnitText(settings: BuilderSettings, limits?: ProjectLimits): string {
-  const { project, machine, memoryBytes, files, hiddenVariables } = settings;
+  const { project, machine, memoryBytes, files, hiddenVariables, image } = settings;
+  if (image && limits) throw new Error('the builder of an image cannot keep to limits');
   const denyAddresses = limits?.denyAddresses ?? defaultDenyAddresses;
   const ownLimits = { project: `build_${project}`, ports: [], denyAddresses };
-  const sandbox = sandboxOptions('service', { options: [] }, ownLimits);
+  const sandbox = sandboxOptions('service', { options: [] }, ownLimits).filter(({ name }) =>
+    image ? keptForImages.has(name) : name !== 'Slice',
+  );
   const confinement = limits && [
     `Slice=${projectSliceName(project)}`,
     `CPUQuota=${Math.max(1, Math.floor(limits.milliCpus / 10))}%`,
@@ -68,10 +85,8 @@ export function builderUnitText(settings: BuilderSettings, limits?: ProjectLimit
     'ExecStart=/bin/true',
     'Environment=CI=true LANG=C.UTF-8',
     ...(variables ?? []),
-    `CacheDirectory=muster-build/${project}`,
+    ...(image ? imageLines(project, image) : sandboxCacheLines(project)),
     'CacheDirectoryMode=0700',
-    // systemd 257 mounts the directories of a dynamic user `noexec`.
-    `ExecPaths=${buildCacheDirectoryOf(project)}`,
     `MemoryMax=${memoryBytes}`,
     'OOMScoreAdjust=1000',
     'OOMPolicy=continue',
@@ -86,10 +101,23 @@ export function builderUnitText(settings: BuilderSettings, limits?: ProjectLimit
     'MemoryReservation=0',
     ...(limits ? ['CPUReservation=0'] : []),
   ];
-  const options = [
-    ...parseUnitFile(lines.join('\n')).options,
-    ...sandbox.filter(({ name }) => name !== 'Slice'),
-    ...files,
-  ];
+  const options = [...parseUnitFile(lines.join('\n')).options, ...sandbox, ...files];
   return serializeUnitFile({ options });
+}
+
+function sandboxCacheLines(project: string): string[] {
+  return [
+    `CacheDirectory=muster-build/${project}`,
+    // systemd 257 mounts the directories of a dynamic user `noexec`.
+    `ExecPaths=${buildCacheDirectoryOf(project)}`,
+  ];
+}
+
+function imageLines(project: string, { authFile }: ImageBuilder): string[] {
+  return [
+    `CacheDirectory=muster_images/${project}`,
+    // podman keeps its locks in /dev/shm, and must not take those of the machine's containers.
+    'TemporaryFileSystem=/dev/shm /srv:ro',
+    ...(authFile === null ? [] : [`Environment=REGISTRY_AUTH_FILE=${authFile}`]),
+  ];
 }

@@ -30,6 +30,7 @@ interface ReadBundleOptions {
   readonly warn: (text: string) => void;
   /** Leaves out the search for secrets and mistakes in files, which a crafted file could make slow. */
   readonly skipsTextChecks?: boolean;
+  readonly mayBeEmpty?: boolean;
 }
 
 /** A source whose files have been checked and hashed. */
@@ -76,7 +77,7 @@ export async function readBundle(
   }
   refusals.assertNone();
   warnOfWindowsLinks(listed, options);
-  if (listed.every(({ type }) => type === 'folder')) {
+  if (options.mayBeEmpty !== true && listed.every(({ type }) => type === 'folder')) {
     const remedy = `put the files there, and see that ${refusals.rulesFile} does not name them all`;
     throw new FileSourceError(`${label} has no files: ${remedy}`);
   }

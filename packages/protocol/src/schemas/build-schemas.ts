@@ -49,10 +49,30 @@ const text = (description: string, maxLength = 4096) =>
 const names = (description: string) =>
   Type.Array(text('A name.'), { description, maxItems: 10_000 });
 
+const plainWord = (description: string, pattern: string) =>
+  Type.String({ description, pattern, maxLength: 255, fault: () => `must match ${pattern}` });
+
+const imageJob = strictObject(
+  {
+    name: plainWord('Tells the images of a project apart in its cache.', '^[0-9a-f]{12}$'),
+    dockerfile: text('The text of the Dockerfile.', 100_000),
+    target: nullable(text('The stage that is built.')),
+    args: Type.Array(text('`NAME=VALUE`.'), { description: 'Build arguments.', maxItems: 1000 }),
+    declaredArgs: names('The names after `ARG`. A passed variable with such a name sets it.'),
+    secrets: names('The ids of the secret mounts, which passed variables fill.'),
+    authFile: nullable(plainWord('The login for private base images.', '^/[\\w/.@+-]+$')),
+  },
+  {
+    description:
+      "With this, root's podman builds the sources in place of `command`. It is for admins only.",
+  },
+);
+
 export const buildJob = strictObject(
   {
     architecture: text('The architecture of the machine that builds.'),
     command: text('A line for `sh -ec`.', 256 * 1024),
+    image: Type.Optional(imageJob),
     files: Type.Array(
       strictObject({
         digest: bundleDigest,

@@ -2,7 +2,8 @@ import { readdirSync, readFileSync, realpathSync } from 'node:fs';
 import { join, posix, relative, resolve, sep } from 'node:path';
 import { tryOrNull } from '@muster/core';
 import { findRepositoryRoot, listIgnoredByGit, musterYamlFileName } from '@muster/project-files';
-import type { BuildSettings } from '@muster/project-files';
+import type { FileLocation } from '@muster/project-files';
+import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { hasNpmToken, maxSecretScanBytes } from '@muster/files/sources/content-checks';
 import { parseIgnoreRules } from '@muster/files/sources/ignore-rules';
 import type {
@@ -13,14 +14,58 @@ import type {
 import { displayPath, FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
 import { manifestOf, readBundle } from '@muster/files/sources/read-bundle';
+import type { FileSourceOptions } from '../files/source-reader.ts';
+import type { BuildFindings } from './build-recipe.ts';
 
 type PathTest = (path: string, isFolder: boolean) => boolean;
 
 /** The sources of a build, on the disk or in a commit. */
 export interface BuildSources {
   readonly bundle: LocalBundle;
+  /** What is left out only because git ignores it. A folder ends with `/`. */
+  readonly ignoredByGit: ReadonlySet<string>;
   /** Returns where a `Files=` source lies in the build's output, or null if it is not built. */
   outputPathOf(folder: string, source: string): string | null;
+}
+
+interface SourceFolder {
+  /** The folder in which the relative path `label` begins. */
+  readonly folder: string;
+  readonly label: string;
+  /** The rules of a .dockerignore. */
+  readonly isExcluded?: PathTest;
+}
+
+/** What is needed to read the inputs of a build. */
+export interface RecipeContext {
+  readonly origin: FileSourceLocator;
+  /** The directories of unit files. */
+  readonly layers: readonly string[];
+  readonly options: FileSourceOptions;
+  readonly findings: BuildFindings;
+}
+
+/** Reads the sources of a build, and notes at `place` what is wrong with them. */
+export async function readBuildSourcesOrReport(
+  folder: SourceFolder,
+  place: FileLocation,
+  context: RecipeContext,
+): Promise<BuildSources | null> {
+  const { options, findings } = context;
+  const at = (message: string) => ({ kind: 'invalid', ...place, message }) as const;
+  const progress = new TransferProgress(options.terminal, options.signal);
+  const warn = (message: string): void => void findings.warnings.push(at(message));
+  try {
+    // A Dockerfile may need no file at all.
+    const mayBeEmpty = folder.isExcluded !== undefined;
+    return await readBuildSources(folder, context, { progress, warn, mayBeEmpty });
+  } catch (error) {
+    if (!(error instanceof FileSourceError)) throw error;
+    findings.problems.push(...error.reasons.map(at));
+    return null;
+  } finally {
+    progress.close();
+  }
 }
 
 /**
@@ -29,11 +74,11 @@ export interface BuildSources {
  * @throws {FileSourceError}
  */
 export async function readBuildSources(
-  { place, source: label }: BuildSettings,
+  { folder: start, label, isExcluded = () => false }: SourceFolder,
   { origin, layers }: { readonly origin: FileSourceLocator; readonly layers: readonly string[] },
   options: Omit<Parameters<typeof readBundle>[1], 'label'>,
 ): Promise<BuildSources> {
-  const { path: top, listing } = origin.find(origin.folderOf(place.path), label);
+  const { path: top, listing } = origin.find(start, label);
   if (listing.fileName !== null)
     throw new FileSourceError(`${label} is a file: the source of a build is a folder`);
 
@@ -47,7 +92,7 @@ export async function readBuildSources(
 
   const withTokens = await findNpmTokens(
     listing,
-    (path, isFolder) => isOfUnits(path) || isIgnored(path, isFolder),
+    (path, isFolder) => isOfUnits(path) || isExcluded(path, isFolder) || isIgnored(path, isFolder),
   );
   for (const path of withTokens) {
     options.warn(
@@ -55,23 +100,34 @@ export async function readBuildSources(
     );
   }
 
+  const ignoredByGit = new Set<string>();
+  const foldersWithExcluded = new Set<string>();
+  const isSkipped: PathTest = (path, isFolder) => {
+    if (isIgnored(path, isFolder)) {
+      if (!isExcluded(path, isFolder)) ignoredByGit.add(isFolder ? `${path}/` : path);
+      return true;
+    }
+    if (!isExcluded(path, isFolder)) return withTokens.includes(path);
+    foldersWithExcluded.add(posix.dirname(path));
+    return true;
+  };
   const list: FileSourceListing['list'] = (isLeftOut) => {
     const entries = [
       ...listing.list(
         (path, isFolder) =>
-          isOfUnits(path) ||
-          isLeftOut(path, isFolder) ||
-          isIgnored(path, isFolder) ||
-          withTokens.includes(path),
+          isOfUnits(path) || isLeftOut(path, isFolder) || isSkipped(path, isFolder),
       ),
     ];
     unitDirectories.push(...findSiblingLayers(unitDirectories, entries));
     return entries.filter(({ path }) => !isOfUnits(path));
   };
-  const bundle = withoutEmptyFolders(await readBundle({ ...listing, list }, { ...options, label }));
+  const read = await readBundle({ ...listing, list }, { ...options, label });
+  // After `log/*`, Docker copies the empty folder, which the application may need.
+  const kept = [...foldersWithExcluded].filter((path) => !isExcluded(path, false));
 
   return {
-    bundle: { ...bundle, path: top },
+    bundle: { ...withoutEmptyFolders(read, kept), path: top },
+    ignoredByGit,
     outputPathOf: (folder, source) => {
       const path = pathInside(top, resolve('/', folder, source));
       return path === null || isOfUnits(path) ? null : path;
@@ -151,11 +207,11 @@ async function ignoredInRepository(top: string): Promise<ReadonlySet<string> | n
 }
 
 /** git has no empty folders, so they would make one commit differ from clone to clone. */
-function withoutEmptyFolders(bundle: LocalBundle): LocalBundle {
+function withoutEmptyFolders(bundle: LocalBundle, except: readonly string[]): LocalBundle {
   const { entries } = bundle.manifest;
   const used = new Set(['', '.']);
-  for (const { type, path } of entries) {
-    if (type === 'folder') continue;
+  const files = entries.flatMap(({ type, path }) => (type === 'folder' ? [] : path));
+  for (const path of [...files, ...except]) {
     for (let each = path; !used.has(each); each = posix.dirname(each)) used.add(each);
   }
   const kept = entries.filter(({ path }) => used.has(path));

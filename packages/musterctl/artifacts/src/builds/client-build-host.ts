@@ -23,10 +23,11 @@ export function clientBuilderHost(client: ApiClient): BuilderHost {
       if (knowsFeature(version, 'confinedBuilds')) return client.buildLimits(project);
       throw new CommandFailedError("musterd is too old for a deployer's build: upgrade it first");
     },
-    loadBuilder: async ({ project, limits }, request) => {
+    loadBuilder: async ({ project, limits, image }, request) => {
       if (limits !== null) return client.loadBuilder(project, request);
       if (request.hiddenVariables !== undefined) await requestPoolVariables(client, project);
-      const [name, file] = [builderName(project, request.id), builderFileOf(project, request)];
+      const name = builderName(project, request.id);
+      const file = builderFileOf(project, request, { image });
       return client.writeUnits([{ name, file, desiredState: 'loaded' }]);
     },
     wait: async (request, read, signal) => {

@@ -20,7 +20,10 @@ interface Context {
   readonly terminal: Terminal;
 }
 
-type Machine = BuilderSpec['machine'];
+/** A machine has one cache for a project's command, and another one for its images. */
+type Cache = Pick<BuilderSpec, 'machine' | 'image'>;
+
+const imageBuilder = { authFile: null };
 
 /**
  * Cancels the builds of a destroyed project, and removes their caches. The project is gone by now, so a
@@ -28,11 +31,11 @@ type Machine = BuilderSpec['machine'];
  */
 export async function removeBuilds(context: Context, project: string): Promise<void> {
   await cancelBuilds(context, project);
-  const machines = await findMachinesWithCache(context.client, project).catch((error: unknown) => {
+  const caches = await findCaches(context.client, project).catch((error: unknown) => {
     warn(context, `what builds of ${project} have left is not removed`, error);
     return [];
   });
-  await emptyCaches(context, project, machines);
+  await emptyCaches(context, project, caches);
 }
 
 /**
@@ -43,11 +46,8 @@ export async function removeBuilds(context: Context, project: string): Promise<v
 export async function removeUndeployedBuilds(context: Context, project: string): Promise<string[]> {
   const { client } = context;
   await cancelBuilds(context, project);
-  const found = await Promise.all([
-    findMachinesWithCache(client, project),
-    findNextBuildMachines(client, project),
-  ]);
-  const byId = new Map(found.flat().map((machine) => [machine.id, machine]));
+  const found = await Promise.all([findCaches(client, project), findNextCaches(client, project)]);
+  const byId = new Map(found.flat().map((each) => [`${each.machine.id} ${!each.image}`, each]));
   return emptyCaches(context, project, [...byId.values()]);
 }
 
@@ -68,56 +68,63 @@ function warn({ terminal }: Context, what: string, error: unknown): void {
 async function emptyCaches(
   context: Context,
   project: string,
-  machines: readonly Machine[],
+  caches: readonly Cache[],
 ): Promise<string[]> {
   const [host, reporter] = [clientBuilderHost(context.client), terminalReporter(context.terminal)];
   const emptied: string[] = [];
-  for (const machine of machines) {
+  for (const cache of caches) {
+    const { hostname } = cache.machine;
     await runInterruptibly(async (signal) => {
       try {
-        if (await emptyCache({ host, reporter, signal }, project, machine))
-          emptied.push(machine.hostname);
+        if (await emptyCache({ host, reporter, signal }, project, cache)) emptied.push(hostname);
       } catch (error) {
-        warn(context, `${buildCacheDirectoryOf(project)} stays on ${machine.hostname}`, error);
+        const directory = buildCacheDirectoryOf(project, cache.image !== undefined);
+        warn(context, `${directory} stays on ${hostname}`, error);
       }
     });
   }
-  return emptied;
+  return [...new Set(emptied)];
 }
 
 /** @returns whether there was a cache */
 async function emptyCache(
   context: BuilderContext,
   project: string,
-  machine: Machine,
+  cache: Cache,
 ): Promise<boolean> {
   const limits = await context.host.buildLimits(project);
+  if (cache.image && limits !== null) throw new CommandFailedError('only an admin can empty it');
   const memoryBytes = Math.min(cleanerMemoryBytes, limits?.memoryBytes ?? Infinity);
-  const spec = { ...cleaner, project, machine, memoryBytes, limits };
+  const spec = { ...cleaner, ...cache, project, memoryBytes, limits };
   const log = (line: string): void => context.reporter.print(line);
   const [reply] = await withBuilder(context, spec, log, (channel) => channel.request('clean', []));
   return reply === 'done';
 }
 
-async function findMachinesWithCache(client: ApiClient, project: string) {
+async function findCaches(client: ApiClient, project: string): Promise<Cache[]> {
   // A musterd that is too old for bundles has never built.
   const stored = await client.bundles().catch(nullOnErrorCode('older-version'));
   const hashes = new Set(stored?.trees.flatMap(hashesOf));
   if (hashes.size === 0) return [];
-  return (await client.machines()).filter((machine) => hashes.has(machineMark(project, machine)));
+  return (await client.machines())
+    .flatMap((machine): Cache[] => [{ machine }, { machine, image: imageBuilder }])
+    .filter(({ machine, image }) => hashes.has(machineMark(project, machine, image !== undefined)));
 }
 
-async function findNextBuildMachines(client: ApiClient, project: string): Promise<Machine[]> {
+async function findNextCaches(client: ApiClient, project: string): Promise<Cache[]> {
   const machines = await client.machines();
   const limits = await clientBuilderHost(client).buildLimits(project);
   const architectures = new Set(machines.flatMap(({ architecture }) => architecture ?? []));
-  return [...architectures].flatMap((architecture) => {
-    const needs = { project, architecture, memoryBytes: null, limits };
-    try {
-      return [chooseBuildMachine(machines, needs, new Map()).machine];
-    } catch (error) {
-      if (error instanceof CommandFailedError) return [];
-      throw error;
-    }
-  });
+  const kinds = limits === null ? [undefined, imageBuilder] : [undefined];
+  return [...architectures].flatMap((architecture) =>
+    kinds.flatMap((image) => {
+      const needs = { project, architecture, memoryBytes: null, limits, image };
+      try {
+        return { machine: chooseBuildMachine(machines, needs, new Map()).machine, image };
+      } catch (error) {
+        if (error instanceof CommandFailedError) return [];
+        throw error;
+      }
+    }),
+  );
 }

@@ -9,30 +9,11 @@ import {
 } from '@muster/project-files';
 import type { ScannedEntry, ScannedFiles } from '../environments/environment-problems.ts';
 import { isEnvFile } from '@muster/files/sources/content-checks';
-import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
+import { listDiskSource } from '../files/disk-listing.ts';
 import { isFinderMetadata } from '@muster/files/sources/ignore-rules';
-import { FileSourceError } from '../files/local-bundle.ts';
 import { parseDockerignore } from './dockerignore.ts';
 
 export const dockerfileNames = ['Dockerfile', 'Containerfile'];
-
-/**
- * Returns the real path of the Dockerfile that `Image=build:SOURCE` names. Its folder is the context.
- * @param folder - the folder of the unit file
- * @throws {FileSourceError}
- */
-export function findDockerfile(folder: string, source: string): string {
-  const { path, listing } = diskSourceLocator(true).find(folder, source);
-  const candidates =
-    listing.fileName === null
-      ? dockerfileNames.map((name) => join(path, name))
-      : [join(diskSourceLocator(true).find(folder, dirname(source)).path, listing.fileName)];
-  const found = candidates.find((each) => existsSync(each));
-  if (found !== undefined) return found;
-  throw new FileSourceError(
-    `${source} has neither a Dockerfile nor a Containerfile (${path}): correct the path, which begins at the file with this line`,
-  );
-}
 
 export interface BuildContext {
   readonly hash: string;

@@ -89,13 +89,13 @@ test('--plan approves the context, and --rebuild builds it without the cache', a
   expect(builds()[1]).toContain('--no-cache');
 });
 
-test('sync points to CI, and apply marks a commit whose context has changed', async () => {
+test('sync names the key that it needs, and apply marks a commit whose context has changed', async () => {
   const identity = ['-c', 'user.name=test', '-c', 'user.email=test@example.org'];
   for (const words of ['init -b main', 'add -A', 'commit -m first'])
     execFileSync('git', [...identity, ...words.split(' ')], { cwd: `${cli().dir}/app` });
   expect(await run('sync', '--path', 'units', 'app')).toMatchObject({
     status: 1,
-    err: expect.stringContaining('sync builds no images: run "musterctl apply" in CI'),
+    err: expect.stringContaining('add the line "images: cluster" to muster.yaml'),
   });
   expect(builds()).toEqual([]);
 

@@ -1,145 +1,65 @@
 import { hash } from 'node:crypto';
-import { basename, dirname, relative, sep } from 'node:path';
-import {
-  dockerfileSourceOf,
-  escapeControls,
-  getOrCreate,
-  messageOf,
-  neededImages,
-  requestedPlatformOf,
-  serializeUnitFile,
-  templateOrName,
-} from '@muster/core';
+import { basename, dirname } from 'node:path';
+import { escapeControls, messageOf, templateOrName } from '@muster/core';
 import type { Digest } from '@muster/core/files';
 import { DirectoryError } from '@muster/project-files';
-import type {
-  DirectoryProblem,
-  DirectoryUnit,
-  OptionWithLocation,
-  SelectedDeployment,
-} from '@muster/project-files';
+import type { SelectedDeployment } from '@muster/project-files';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { findImageContextProblems } from '../environments/environment-problems.ts';
 import { diskSourceLocator, listDiskSource } from '../files/disk-listing.ts';
-import { FileSourceError } from '../files/local-bundle.ts';
 import type { LocalBundle } from '../files/local-bundle.ts';
+import type { FileSourceLocator } from '@muster/files/sources/listing';
 import { readBundle } from '@muster/files/sources/read-bundle';
 import { FileSourceReader } from '../files/source-reader.ts';
 import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
-import { findDockerfile, hashBuildContext, keptOutOfGit } from './build-context.ts';
+import { hashBuildContext, keptOutOfGit } from './build-context.ts';
 import { buildImages, clusterPlatform } from './build-images.ts';
+import { replaceBuildLines } from './dockerfile-lines.ts';
+import type { WantedImage } from './dockerfile-lines.ts';
+import { warnOfUnexposedPorts } from './exposed-ports.ts';
 
 interface DockerfileOptions {
-  /** Whether the units come from `sync`, which refuses Dockerfiles. */
-  readonly isCommit: boolean;
+  /** Set if the units come from a commit. */
+  readonly origin?: FileSourceLocator;
+  /** Whether a machine builds the images, instead of this computer. */
+  readonly isOnCluster: boolean;
   readonly mayBuild?: boolean;
   readonly rebuild?: boolean;
   readonly pull?: boolean;
 }
 
-/** One image, which is built once for all of its units. */
-interface WantedImage {
-  readonly dockerfile: string;
-  readonly platform: string;
-  readonly units: string[];
-}
-
 /** A bundle, or for an image that is not built yet a digest that stands in for it in the plan. */
 type Image = LocalBundle | Digest;
 
+const mixedClusterRemedy =
+  'give each container with Image=build: a line such as PodmanArgs=--platform=linux/arm64, and select its machines with MachineMetadata=';
+
 /**
- * Replaces each `Image=build:PATH` with an `Image=oci:` that machines load from a bundle, so they
- * need to know nothing of builds, and an undo has the earlier image.
- * @returns the units, and the images by the absolute paths that the units name. These do not exist.
+ * Replaces the lines `Image=build:`, and builds their images here unless a machine is to do that.
+ * @returns the units, all images, and those of this computer by the paths that the units name
  */
 export async function resolveDockerfileImages(
   context: CommandContext,
   selected: SelectedDeployment,
   options: DockerfileOptions,
-): Promise<SelectedDeployment & { builtImages: Map<string, Image>; imageContexts: string[] }> {
-  const { units } = selected;
-  const problems = findDockerfileProblems(units, options.isCommit);
+) {
+  const { origin = diskSourceLocator(true), isOnCluster } = options;
+  let platform: Promise<string> | undefined;
+  const defaultPlatform = () => (platform ??= clusterPlatform(context, mixedClusterRemedy));
+  const lines = { origin, isOnCluster, defaultPlatform };
+  const { units, wanted, problems } = await replaceBuildLines(selected.units, lines);
+  if (options.origin !== undefined && !isOnCluster) {
+    const message =
+      'sync deploys a Dockerfile only if a machine builds it: add the line "images: cluster" to muster.yaml';
+    problems.push(...wanted.map(({ place }) => ({ kind: 'invalid', ...place, message }) as const));
+  }
   if (problems.length > 0) throw new DirectoryError(problems);
 
-  const wanted = new Map<string, WantedImage>();
-  const replaced: DirectoryUnit[] = [];
-  let ofCluster: Promise<string> | undefined;
-  for (const unit of units) {
-    const line = buildLineOf(unit);
-    if (line === null) {
-      replaced.push(unit);
-      continue;
-    }
-    const folder = diskSourceLocator(true).folderOf(line.option.path);
-    const dockerfile = findDockerfile(folder, line.source);
-    const platform =
-      requestedPlatformOf(neededImages(unit, unit.name)[0]?.pullArgs ?? []) ??
-      (await (ofCluster ??= clusterPlatform(context, mixedClusterRemedy)));
-    const path = `${dockerfile}.${platform.replace(/\W/g, '-')}`;
-    getOrCreate(wanted, path, () => ({ dockerfile, platform, units: [] })).units.push(unit.name);
-    replaced.push(withImage(unit, line.option, `oci:${relativePath(folder, path)}`));
-  }
-
   const builtImages = new Map<string, Image>();
-  for (const [path, image] of wanted)
-    builtImages.set(path, await provideImage(context, selected, image, options));
-  const imageContexts = [...wanted.values()].map(({ dockerfile }) => dirname(dockerfile));
-  return { ...selected, units: replaced, builtImages, imageContexts };
-}
-
-const mixedClusterRemedy =
-  'give each container with Image=build: a line such as PodmanArgs=--platform=linux/arm64, and select its machines with MachineMetadata=';
-
-/** Checks that the Dockerfiles exist, and needs no cluster. */
-export function findDockerfileProblems(
-  units: readonly DirectoryUnit[],
-  isCommit = false,
-): DirectoryProblem[] {
-  const problems = new Map<string, DirectoryProblem>();
-  for (const { option, source } of units.flatMap((unit) => buildLineOf(unit) ?? [])) {
-    const { path, line } = option;
-    const message = isCommit
-      ? 'sync builds no images: run "musterctl apply" in CI, or push the image there and name it in Image='
-      : sourceProblem(path, source);
-    if (message !== null) problems.set(`${path}:${line}`, { kind: 'invalid', path, line, message });
-  }
-  return [...problems.values()];
-}
-
-function sourceProblem(unitFile: string, source: string): string | null {
-  const folder = diskSourceLocator(true).folderOf(unitFile);
-  try {
-    const path = relativePath(folder, findDockerfile(folder, source));
-    return /[:"%$]/.test(path) ? `${path} has one of the characters :"%$, so rename it` : null;
-  } catch (error) {
-    if (error instanceof FileSourceError) return error.message;
-    throw error;
-  }
-}
-
-/** Gives a unit an image that passes all checks, for `lint`. */
-export function withUnbuiltImage(unit: DirectoryUnit): DirectoryUnit {
-  const line = buildLineOf(unit);
-  return line === null ? unit : withImage(unit, line.option, 'localhost/not-built:1');
-}
-
-function buildLineOf(unit: DirectoryUnit): { option: OptionWithLocation; source: string } | null {
-  const source = dockerfileSourceOf(unit);
-  const option = unit.options.findLast(
-    ({ section, name }) => section === 'Container' && name === 'Image',
-  );
-  return source === null || option === undefined ? null : { option, source };
-}
-
-function withImage(unit: DirectoryUnit, line: OptionWithLocation, value: string): DirectoryUnit {
-  const options = unit.options.map((option) => (option === line ? { ...line, value } : option));
-  return { ...unit, options, text: unit.text === null ? null : serializeUnitFile({ options }) };
-}
-
-function relativePath(folder: string, path: string): string {
-  const inner = relative(folder, path).replaceAll(sep, '/');
-  return inner.startsWith('../') ? inner : `./${inner}`;
+  for (const image of isOnCluster ? [] : wanted)
+    builtImages.set(image.outputPath, await provideImage(context, selected, image, options));
+  return { units, wantedImages: wanted, builtImages };
 }
 
 async function provideImage(
@@ -149,7 +69,7 @@ async function provideImage(
   options: DockerfileOptions,
 ): Promise<Image> {
   const { terminal } = context;
-  const name = relative('.', image.dockerfile);
+  const name = image.displayName;
   const label = `the image of ${name}`;
   const { key, files, envFiles } = await buildKeyOf(image);
 
@@ -181,7 +101,7 @@ async function provideImage(
   const service = name.slice(-100).match(/\w+/g)?.join('-') ?? 'image';
   const build = { service, source: name, flags };
   const { folders } = await buildImages(context, project ?? 'app', [
-    { ...build, platform: image.platform, context: dirname(image.dockerfile) },
+    { ...build, platform: image.platform, context: dirname(image.dockerfilePath) },
   ]);
 
   const progress = new TransferProgress(terminal);
@@ -191,13 +111,14 @@ async function provideImage(
       throw new CommandFailedError(escapeControls(messageOf(cause)), { cause });
     })
     .finally(() => progress.close());
+  await warnOfUnexposedPorts(terminal, bundle, image.units);
 
   // If a file has changed during the build, it is not known which version the image has.
   const isKeyValid = (await buildKeyOf(image)).key === key;
   return { ...bundle, downloads: isKeyValid ? [key] : [] };
 }
 
-async function buildKeyOf({ dockerfile, platform }: WantedImage) {
+async function buildKeyOf({ dockerfilePath: dockerfile, platform }: WantedImage) {
   try {
     const { hash: ofFiles, ...found } = await hashBuildContext(dockerfile);
     return { key: hash('sha256', JSON.stringify(['Dockerfile', platform, ofFiles])), ...found };
@@ -221,7 +142,7 @@ async function findEarlierBuild(
   const built = (await reader.storedBundles()).filter(
     ({ keepers, downloads }) => keepers.length > 0 && downloads.includes(key),
   );
-  const names = new Set(units.map(templateOrName));
+  const names = new Set(units.map(({ name }) => templateOrName(name)));
   const used = built.filter(({ usedBy }) => usedBy.some(({ unit }) => names.has(unit)));
 
   const [only, other] = used.length > 0 ? used : built;

@@ -209,7 +209,7 @@ const maxScannedBytes = 32 * 1024 ** 2;
 const maxFindingsPerBundle = 20;
 
 /** Scans the text files and links of a local source. Downloads and libraries are left out. */
-function scannedEntriesOf(bundle: LocalBundle): ScannedEntry[] {
+export function scannedEntriesOf(bundle: LocalBundle): ScannedEntry[] {
   return bundle.manifest.entries.flatMap((entry): ScannedEntry | [] => {
     if (entry.type === 'folder') return [];
     return entry.type === 'link' ? entry : { ...entry, read: () => bundle.read(entry) };

@@ -18,7 +18,12 @@ import {
   unitFileNameOf,
   unitNameOf,
 } from '@muster/project-files';
-import type { BuildSettings, DirectoryProblem, DirectoryUnit } from '@muster/project-files';
+import type {
+  BuildSettings,
+  DirectoryProblem,
+  DirectoryUnit,
+  ImageSettings,
+} from '@muster/project-files';
 import { UsageError } from '@muster/cli-base/args/errors';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';
 
@@ -51,6 +56,7 @@ interface FoundUnitSources {
   /** The environment that the directories name. The units do not have its prefix. */
   readonly environment?: string;
   readonly build?: BuildSettings;
+  readonly images?: ImageSettings;
   readonly keptTogetherBy?: string;
   readonly directories: readonly string[];
 }

@@ -1,3 +1,4 @@
+import { dirname } from 'node:path';
 import { dockerfileSourceOf, maxProjectUnits, templateOf } from '@muster/core';
 import {
   DirectoryError,
@@ -11,10 +12,12 @@ import {
   selectDeployment,
 } from '@muster/project-files';
 import type {
+  BuilderSettings,
   BuildSettings,
   ComposeClusterFacts,
   DirectoryUnit,
   FileSystemReader,
+  ImageSettings,
   SelectedDeployment,
 } from '@muster/project-files';
 import type { ProjectApplyRequest } from '@muster/protocol';
@@ -23,7 +26,11 @@ import type { BuildRequest, ProjectBuild } from '@muster/artifacts/builds/projec
 import { pinQuadletImages } from '@muster/artifacts/compose/unit-images';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { assertProtectedLikeProduction } from '@muster/artifacts/environments/check-cluster';
-import { findEnvironmentProblems } from '@muster/artifacts/environments/environment-problems';
+import {
+  findEnvironmentProblems,
+  findImageContextProblems,
+  scannedEntriesOf,
+} from '@muster/artifacts/environments/environment-problems';
 import { ClusterDownloads } from '@muster/artifacts/files/cluster-downloads';
 import { XFilesDigestWriter } from '@muster/artifacts/files/files-resolver';
 import type { FileSourceOptions } from '@muster/artifacts/files/source-reader';
@@ -56,7 +63,7 @@ export async function readDesiredProject(
   const reading = { terminal, connect, ...(clusterDownloads && { clusterDownloads }) };
   const change = await buildDesiredProject(selected, commit, options, reading);
   if (commit === null) return change;
-  const sources = [...(change.sourcePaths ?? []), ...(selected.imageContexts ?? [])];
+  const sources = [...(change.sourcePaths ?? []), ...(selected.dockerfileFolders ?? [])];
   return withCommit(change, await markDirtyIfSourcesChanged(commit, folders[0] ?? '.', sources));
 }
 
@@ -70,12 +77,14 @@ function withCommit({ build, ...change }: DesiredProject, commit: Commit): Desir
   };
 }
 
+type ProjectBuilds = Pick<BuildRequest, 'settings' | 'images' | 'layers'>;
+
 type Deployment = SelectedDeployment &
   Pick<DesiredProject, 'secrets' | 'question'> &
   Pick<FileSourceOptions, 'origin' | 'builtImages'> & {
-    readonly build?: Pick<BuildRequest, 'settings' | 'layers'>;
-    /** The folders from which the images of `Image=build:` are built. */
-    readonly imageContexts?: readonly string[];
+    readonly build?: ProjectBuilds;
+    /** The folders of the Dockerfiles that `Image=build:` names. */
+    readonly dockerfileFolders?: readonly string[];
     /** The names that Compose files have looked up in musterctl's environment. */
     readonly composeVariables?: readonly string[];
     /** Says where the units have not followed their application. These are printed already. */
@@ -102,20 +111,14 @@ export async function readDeployment(
         context.terminal.printError(warning);
     const warnings = staleUnitsWarnings(paths, tree);
     for (const warning of warnings) context.terminal.printError(warning);
-    let selected: Deployment = selectDeployment(directory, options, paths, tree);
-    if (selected.units.some((unit) => dockerfileSourceOf(unit) !== null)) {
-      const { resolveDockerfileImages } =
-        await import('@muster/artifacts/compose/dockerfile-images');
-      const isCommit = source.origin !== undefined;
-      selected = await resolveDockerfileImages(context, selected, { ...options, isCommit });
-    }
-    return {
-      ...selected,
+    const selected = selectDeployment(directory, options, paths, tree);
+    const deployment = await withBuilds(context, selected, directory, {
+      ...options,
       ...source,
-      warnings,
-      ...(directory.build && { build: { settings: directory.build, layers: paths } }),
-      units: await pinQuadletImages(context, selected, options),
-    };
+      paths,
+    });
+    const units = await pinQuadletImages(context, deployment, options);
+    return { ...deployment, ...source, warnings, units };
   }
   // A Compose file could read this process's variables, and have them quoted in an error.
   if (source.origin?.isUntrusted === true)
@@ -138,6 +141,31 @@ export async function readDeployment(
     return { directory, selected: selectDeployment(directory, options, paths, tree) };
   };
   return prepareComposeDeployment(context, read, { ...options, ...source });
+}
+
+/** Adds what machines have to build, and the images that this computer builds. */
+async function withBuilds(
+  context: CommandContext,
+  selected: SelectedDeployment,
+  { build: settings, images }: { build?: BuildSettings; images?: ImageSettings },
+  options: PlanOptions & Pick<FileSourceOptions, 'origin'> & { readonly paths: readonly string[] },
+): Promise<Deployment> {
+  const build = { settings, layers: options.paths };
+  if (selected.units.every((unit) => dockerfileSourceOf(unit) === null))
+    return { ...selected, ...(settings && { build }) };
+
+  const { resolveDockerfileImages } = await import('@muster/artifacts/compose/dockerfile-images');
+  const { wantedImages: wanted, ...resolved } = await resolveDockerfileImages(context, selected, {
+    ...options,
+    isOnCluster: images !== undefined,
+  });
+  return {
+    ...selected,
+    ...resolved,
+    dockerfileFolders: wanted.map(({ dockerfilePath }) => dirname(dockerfilePath)),
+    ...(settings && { build }),
+    ...(images && { build: { ...build, images: { settings: images, wanted } } }),
+  };
 }
 
 /**
@@ -176,12 +204,12 @@ export async function buildDesiredProject(
   const { ProjectBuild } = await import('@muster/artifacts/builds/project-build');
   // A sync would take the new output for the same commit to be a change by hand.
   const reuse = { rebuild: options.rebuild === true, allowsAnyOsRelease: origin !== undefined };
-  const settings = withCommitVariable(directory.build.settings, commit);
-  const request = { ...directory.build, settings, project, units, ...reuse };
+  const request = { ...withCommitVariable(directory.build, commit), project, units, ...reuse };
   const build = await ProjectBuild.open(request, files);
   const unitsWithBuildKeys = async () => requestedUnits(await build.unitsWithKeys());
   const change = { ...(await bindProject(named, flags, files, build)), unitsWithBuildKeys };
-  if (build.unbuilt.size === 0) return change;
+  if (build.unbuilt.length === 0) return change;
+  await build.assertImagesCanBeBuilt();
 
   const run = async (signal: AbortSignal): Promise<DesiredProject> => {
     await build.run(signal);
@@ -191,14 +219,22 @@ export async function buildDesiredProject(
 }
 
 /**
- * Gives the build `MUSTER_COMMIT` if `variables:` has that very name. As a part of the command it is
- * in the key of the output, so each commit is built anew.
+ * Gives a build `MUSTER_COMMIT` if `variables:` has that very name. As a part of the command or the
+ * arguments it is in the key of the output, so each commit is built anew.
  */
-function withCommitVariable(settings: BuildSettings, commit: Commit | null): BuildSettings {
-  if (commit === null || !settings.variables.includes('MUSTER_COMMIT')) return settings;
+function withCommitVariable(build: ProjectBuilds, commit: Commit | null): ProjectBuilds {
+  if (commit === null) return build;
   // A checkout may abbreviate the id to more digits than a sync, and both must get the same key.
-  const id = commit.id.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1');
-  return { ...settings, command: `export MUSTER_COMMIT=${id}; ${settings.command}` };
+  const assignment = `MUSTER_COMMIT=${commit.id.replace(/^([0-9a-f]{7})[0-9a-f]*/, '$1')}`;
+  const isWanted = ({ variables }: BuilderSettings) => variables.includes('MUSTER_COMMIT');
+  let { settings, images } = build;
+  if (settings && isWanted(settings))
+    settings = { ...settings, command: `export ${assignment}; ${settings.command}` };
+  if (images && isWanted(images.settings)) {
+    const args = [...images.settings.args, assignment];
+    images = { ...images, settings: { ...images.settings, args } };
+  }
+  return { ...build, settings, images };
 }
 
 async function bindProject(
@@ -214,8 +250,13 @@ async function bindProject(
   const bundles = binder.finish();
 
   const shipped = build?.shipped ?? null;
+  const imageSources = build?.imageSources ?? [];
   if (environment !== null) {
     const problems = await findEnvironmentProblems(environment, units, binder, shipped);
+    for (const bundle of imageSources) {
+      const scanned = { path: bundle.path ?? '', entries: scannedEntriesOf(bundle) };
+      problems.push(...(await findImageContextProblems(environment, units, scanned)));
+    }
     if (problems.length > 0) throw new DirectoryError(problems);
     if (files.connect !== null)
       await assertProtectedLikeProduction(files.connect(), environment, units);
@@ -226,9 +267,11 @@ async function bindProject(
     project,
     request: { units: requestedUnits(bound), ...flags },
     locator: directoryLocator(bound),
-    unbuilt: new Set([...(build?.unbuilt.keys() ?? []), ...images]),
+    unbuilt: new Set([...(build?.unbuilt ?? []), ...images]),
     toDownload: new Set(files.clusterDownloads?.placeholders),
-    sourcePaths: [...bundles.values(), shipped?.bundle].flatMap((each) => each?.path ?? []),
+    sourcePaths: [...bundles.values(), shipped?.bundle, ...imageSources].flatMap(
+      (each) => each?.path ?? [],
+    ),
     ...(bundles.size > 0 && { bundles }),
     ...(secrets && { secrets }),
     ...(question !== undefined && { question }),

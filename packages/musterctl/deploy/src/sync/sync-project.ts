@@ -192,7 +192,9 @@ async function fetchAndSync(
     });
     const variables = {
       compose: directory.composeVariables ?? [],
-      build: directory.build?.settings.variables ?? [],
+      build: [directory.build?.settings, directory.build?.images?.settings].flatMap(
+        (each) => each?.variables ?? [],
+      ),
     };
     // This comes before the build reads the values, so the next sync notices a change in between.
     const fingerprint =

@@ -28,6 +28,7 @@ import type { CompanionUnit } from '@muster/core';
 import { analyzeUnits } from '@muster/systemd/analyze';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
+import type { WantedImage } from '@muster/artifacts/compose/dockerfile-lines';
 import type { ProjectBuild } from '@muster/artifacts/builds/project-build';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { withEnvironmentOptions } from '@muster/artifacts/environments/environment-options';
@@ -130,16 +131,24 @@ function ignoredFileWarnings(found: ReturnType<typeof findUnitSources>): string[
   ];
 }
 
+type FoundSources = ReturnType<typeof findUnitSources> & { wantedImages?: WantedImage[] };
+
 /** Checks the paths of `Image=build:`, and replaces those lines, because nothing is built here. */
-async function withoutDockerfiles(found: ReturnType<typeof findUnitSources>) {
+async function withoutDockerfiles(found: FoundSources): Promise<FoundSources> {
   const units = found.sources.flatMap(({ merged }) => merged ?? []);
   if (units.every((unit) => dockerfileSourceOf(unit) === null)) return found;
-  const { findDockerfileProblems, withUnbuiltImage } =
-    await import('@muster/artifacts/compose/dockerfile-images');
+  const { replaceBuildLines, withUnbuiltImage } =
+    await import('@muster/artifacts/compose/dockerfile-lines');
+  const { diskSourceLocator } = await import('@muster/artifacts/files/disk-listing');
+  const { wanted, problems } = await replaceBuildLines(units, {
+    origin: diskSourceLocator(true),
+    isOnCluster: found.images !== undefined,
+    defaultPlatform: async () => 'linux/amd64',
+  });
   const sources = found.sources.map((source) =>
     source.merged ? { ...source, merged: withUnbuiltImage(source.merged) } : source,
   );
-  return { ...found, sources, problems: [...found.problems, ...findDockerfileProblems(units)] };
+  return { ...found, sources, wantedImages: wanted, problems: [...found.problems, ...problems] };
 }
 
 /** Translates the arguments if they are a Compose project. */
@@ -188,17 +197,18 @@ function selectSources(found: ReturnType<typeof findUnitSources>, options: Envir
   };
 }
 
-/** Reads the inputs of `build:`. Its outputs are not checked, because they do not exist yet. */
+/** Reads the inputs of `build:` and `images:`. The outputs are not checked, because they do not exist yet. */
 async function openBuild(
-  { build: settings, directories: layers }: ReturnType<typeof findUnitSources>,
+  { build: settings, directories: layers, wantedImages: wanted, ...found }: FoundSources,
   project: string | null,
   sources: readonly VerifiedSource[],
   files: FileSourceOptions,
 ): Promise<ProjectBuild | null> {
-  if (settings === undefined) return null;
+  const images = found.images && wanted && { settings: found.images, wanted };
+  if (settings === undefined && images === undefined) return null;
   const builds = await import('@muster/artifacts/builds/project-build');
   const units = sources.flatMap(({ merged }) => merged ?? []);
-  const request = { project: project ?? '', settings, layers, units, rebuild: false };
+  const request = { project: project ?? '', settings, images, layers, units, rebuild: false };
   return builds.ProjectBuild.open(request, files);
 }
 
