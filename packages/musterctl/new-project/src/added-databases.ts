@@ -36,6 +36,8 @@ export async function checkAddedDatabases(
     else if (inUnit !== undefined) reason = `${path} sets ${inUnit}`;
     else if (name === 'postgres' && /^StateDirectory=/m.test(web))
       reason = `${path} has a StateDirectory=, which may hold an SQLite database`;
+    else if (name === 'postgres' && /^Volume=[^./]/m.test(web))
+      reason = `${path} has a Volume=, which may hold an SQLite database`;
 
     const effect = 'the application would switch to the new, empty database';
     if (reason !== undefined && !force) {

@@ -24,6 +24,8 @@ export interface ApplicationRequest {
   readonly check?: string | undefined;
   /** Whether a machine installs the dependencies and builds. */
   readonly build: boolean;
+  /** The Dockerfile that a machine builds. Without it, `apply` builds one at the top locally. */
+  readonly dockerfile?: string | undefined;
   /** The value of `--node`. */
   readonly node?: string | undefined;
   /** Whether to write units that probably cannot serve. */

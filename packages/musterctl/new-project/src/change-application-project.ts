@@ -217,8 +217,12 @@ function followInTemplate(
 ): TemplateRequest {
   // Only the user can move data, so the units go on keeping it where they do.
   const movesData = Boolean(old.values['sticky']) !== Boolean(planned.values['sticky']);
+  const dataKeys =
+    old.stack === 'container'
+      ? ['dataPath']
+      : ['dataLinks', 'dataPaths', 'migrate', 'migrateAtStart'];
   const keys = [
-    ...(movesData ? ['sticky', 'dataLinks', 'dataPaths', 'migrate', 'migrateAtStart'] : []),
+    ...(movesData ? ['sticky', ...dataKeys] : []),
     ...(hasNewProcfile ? [] : ['migrate']),
   ];
   const values = Object.fromEntries(keys.map((key) => [key, old.values[key]]));

@@ -6,6 +6,7 @@ import { askForChoice } from '@muster/cli-base/output/confirm';
 import type { Terminal } from '@muster/cli-base/output/terminal';
 import { readEnabledUnits } from '@muster/project-files';
 import { readPackageJson } from './application-files.ts';
+import { dockerfileCommands, findDockerfile } from './find-dockerfile.ts';
 import { findNodeFramework, findPythonFramework } from './find-framework.ts';
 import { readProcfile } from './procfile.ts';
 import { readPythonPackages } from './python-requirements.ts';
@@ -67,11 +68,15 @@ function findStacks(hasStartOption: boolean): DetectedStack[] {
       ]
     : [byFile('static', 'a static site', ['dist/index.html', 'index.html'])];
   const units = { stack: 'units', what: 'unit files', evidence: 'this folder has some' };
-  return [
+  const found = [
     ...(programs.length > 0 ? programs : others),
     byFile('container', 'a container', dockerfileNames),
     readEnabledUnits() === null ? undefined : units,
   ].filter((each) => each !== undefined);
+  // A Dockerfile in a subfolder is too weak a sign to compete with another stack.
+  const dockerfile = found.length === 0 ? findDockerfile() : undefined;
+  if (dockerfile === undefined) return found;
+  return [{ stack: 'container', what: 'a container', evidence: `there is ${dockerfile}` }];
 }
 
 function byFile(
@@ -128,7 +133,7 @@ function hasOtherLanguage(): boolean {
 
 export function nothingFoundMessage(): string {
   const applications = applicationFolders().map((folder) => `(cd ${folder} && musterctl new)`);
-  const commands = [...applications, ...subfolderCommands()];
+  const commands = [...dockerfileCommands(), ...applications, ...subfolderCommands()];
   return [
     'this folder has no unit files, and no application that muster knows.',
     `Give its command with --start, add a Dockerfile, or name a stack, as in "musterctl new node": ${stackNames.join(', ')}`,

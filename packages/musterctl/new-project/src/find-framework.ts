@@ -15,12 +15,17 @@ const isPython = ({ stack }: Framework): boolean => stack === 'python' || stack 
 export function findNodeFramework(folder = '.'): FoundFramework | undefined {
   const { dependencies, devDependencies } = readPackageJson(folder);
   const names = Object.keys({ ...dependencies, ...devDependencies });
-  const rows = frameworks.filter((row) => !isPython(row));
+  const rows = frameworks.filter((row) => !isPython(row) && row.stack !== 'container');
   return findRow(rows, folder, { file: 'package.json', names });
 }
 
 export function findPythonFramework(): FoundFramework | undefined {
   return findRow(frameworks.filter(isPython), '.', readPythonPackages() ?? { file: '', names: [] });
+}
+
+export function findContainerFramework(): FoundFramework | undefined {
+  const rows = frameworks.filter(({ stack }) => stack === 'container');
+  return findRow(rows, '.', { file: '', names: [] });
 }
 
 /** Returns the name and the text, without its lines of comment, of a file such as `vite.config.*`. */

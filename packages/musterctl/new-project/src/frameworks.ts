@@ -2,7 +2,7 @@
 export interface Framework {
   readonly name: string;
   /** The template that deploys it. */
-  readonly stack: 'node' | 'nextjs' | 'static' | 'django' | 'python';
+  readonly stack: 'node' | 'nextjs' | 'static' | 'django' | 'python' | 'container';
   /** The packages of npm or, for Python, of PyPI that the application has to name. */
   readonly packages: readonly string[];
   /** A file that has to exist. `NAME.*` stands for any ending. */
@@ -31,6 +31,27 @@ export interface Framework {
   readonly server?: string;
   /** Why the build has nothing that muster can run, and the remedy. */
   readonly obstacle?: string;
+  /** For a container, where the path of the health check is, as the pattern's first group. */
+  readonly healthRoute?: FilePattern;
+  /** For a container, the folder below `WORKDIR` in which the application keeps data. */
+  readonly dataFolder?: string;
+  /** For a container, a variable as `NAME=VALUE` without which it would not use PostgreSQL. */
+  readonly postgresVariable?: string;
+  /** For a container, what the user has to do before the first deploy. */
+  readonly hints?: readonly Hint[];
+}
+
+export interface FilePattern {
+  readonly file: string;
+  readonly pattern: RegExp;
+}
+
+interface Hint {
+  readonly text: (names: { project: string; host: string }) => string;
+  readonly when?: FilePattern;
+  /** If set, the hint is only for projects with, or without, `--with postgres`. */
+  readonly hasPostgres?: boolean;
+  readonly losesData?: boolean;
 }
 
 const next = { packages: ['next'], publicPrefixes: ['NEXT_PUBLIC_'] };
@@ -235,6 +256,60 @@ export const frameworks: readonly Framework[] = [
     server: 'gunicorn',
     start:
       "gunicorn --bind 0.0.0.0:$PORT --workers 2 --threads 4 --forwarded-allow-ips '*' {application}",
+  },
+  {
+    name: 'Rails',
+    stack: 'container',
+    packages: [],
+    file: 'bin/rails',
+    healthRoute: {
+      file: 'config/routes.rb',
+      pattern: /^\s*get\W+?([\w/-]+)['"].*rails\/health#show/m,
+    },
+    dataFolder: 'storage',
+    hints: [
+      {
+        text: ({ project }) =>
+          `Rails needs its key, or else a SECRET_KEY_BASE: musterctl env set ${project} RAILS_MASTER_KEY <config/master.key`,
+      },
+      {
+        when: { file: 'config/puma.rb', pattern: /SOLID_QUEUE_IN_PUMA/ },
+        text: ({ project }) =>
+          `Unless a worker runs bin/jobs, let the web server run the jobs: musterctl env set ${project} SOLID_QUEUE_IN_PUMA=true`,
+      },
+      {
+        when: { file: 'config/database.yml', pattern: /^\s+(?:cache|queue|cable):/m },
+        hasPostgres: true,
+        losesData: true,
+        text: () =>
+          'DATABASE_URL replaces only the primary database of config/database.yml. Put cache, queue and cable on the server too, because each stop deletes SQLite files.',
+      },
+    ],
+  },
+  {
+    name: 'Laravel',
+    stack: 'container',
+    packages: [],
+    file: 'artisan',
+    healthRoute: { file: 'bootstrap/app.php', pattern: /^\s*health:\s*['"]([\w/-]+)['"]/m },
+    dataFolder: 'storage/app',
+    postgresVariable: 'DB_CONNECTION=pgsql',
+    hints: [
+      {
+        text: ({ project }) =>
+          `Laravel needs a key. Unless you import one: php artisan key:generate --show | musterctl env set ${project} APP_KEY`,
+      },
+      {
+        text: ({ project, host }) =>
+          `Set its address, and log to the journal: musterctl env set ${project} APP_URL=https://${host} APP_DEBUG=false LOG_CHANNEL=stderr`,
+      },
+      {
+        hasPostgres: false,
+        losesData: true,
+        text: () =>
+          "Each stop deletes Laravel's default database, database/database.sqlite. Use --with postgres, or set DB_CONNECTION and DB_HOST for a server of your own.",
+      },
+    ],
   },
 ];
 

@@ -3,6 +3,7 @@ import { tryOrNull } from '@muster/core';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { readIfPresent } from './application-files.ts';
 import type { ApplicationRequest } from './application-files.ts';
+import { findTopDockerfile } from './find-dockerfile.ts';
 import type { ProjectRecord } from './project-record.ts';
 import { readWatchedInputs } from './project-record.ts';
 import type { TemplateRequest } from './stack-templates.ts';
@@ -30,7 +31,9 @@ const stackPatterns = new Map([
 
 /** Returns the path of the web server's unit, if it has the name that `new` gave it. */
 export function findWebUnit(project: string): string | undefined {
-  const paths = ['@.service', '.service', '@.container'].map((end) => `units/${project}-web${end}`);
+  const paths = ['@.service', '.service', '@.container', '.container'].map(
+    (end) => `units/${project}-web${end}`,
+  );
   return paths.find((path) => existsSync(path));
 }
 
@@ -58,8 +61,13 @@ export function inferRequest(): ApplicationRequest | null {
     cronLines: [],
     check: /^Check=(\/\S*)/m.exec(web)?.[1],
     build: /^build:/m.test(settings),
+    dockerfile: /^images:(?! *local)/m.test(settings) ? dockerfileOf(web) : undefined,
     force: false,
   };
+}
+
+function dockerfileOf(web: string): string | undefined {
+  return /^Image=build:\.\.\/(.+):context=/m.exec(web)?.[1] ?? findTopDockerfile();
 }
 
 /**
@@ -79,7 +87,9 @@ export function inferRecord(request: ApplicationRequest, planned: TemplateReques
     ...planned.values,
     omitDev: planned.values['omitDev'] && settings.includes('--omit-dev'),
     migrate: execLinesOf(project, 'migrate')[0],
-    sticky: stack !== 'php' && existsSync(`units/${project}-web.service`),
+    sticky:
+      stack !== 'php' &&
+      ['service', 'container'].some((end) => existsSync(`units/${project}-web.${end}`)),
   };
   const jobs = execLinesOf(project, 'job').map((command, index) => {
     const timer = readIfPresent(`${numberedStem(project, 'job', index)}.timer`);

@@ -1,11 +1,9 @@
-import { existsSync } from 'node:fs';
-import { dockerfileNames } from '@muster/artifacts/compose/build-context';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { execLine, readIfPresent } from './application-files.ts';
+import { execLine } from './application-files.ts';
 import type { Application, Choices } from './application-files.ts';
 import { readBinary } from './read-binary.ts';
+import { readContainer } from './read-container.ts';
 import { readDjango } from './read-django.ts';
-import { containerCommand, readDockerfile } from './read-dockerfile.ts';
 import { readNextjs } from './read-nextjs.ts';
 import { readNodeApplication } from './read-node-application.ts';
 import { readPython } from './read-python.ts';
@@ -27,7 +25,7 @@ export async function readApplication(choices: Choices, terminal: Terminal): Pro
     case 'binary':
       return readBinary(choices);
     case 'container':
-      return readContainer();
+      return readContainer(choices);
     default:
       return php;
   }
@@ -41,17 +39,3 @@ const php: Application = {
   notes: [],
   warnings: [],
 };
-
-function readContainer(): Application {
-  const dockerfile = dockerfileNames.find((name) => existsSync(name));
-  const { warnings, ...facts } = readDockerfile((dockerfile && readIfPresent(dockerfile)) ?? '');
-  const ofImage = dockerfile === undefined ? {} : { dockerfile, setsPort: facts.setsPort };
-  return {
-    values: { ...ofImage, port: String(facts.port) },
-    parts: [],
-    packages: ['podman', 'catatonit'],
-    toExecLine: containerCommand,
-    notes: [],
-    warnings: dockerfile === undefined ? [] : warnings,
-  };
-}

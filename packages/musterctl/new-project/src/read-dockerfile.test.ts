@@ -8,6 +8,9 @@ test.each([
   ['ARG P=5000\nFROM a\nARG P\nENV A="b c" PORT=$P\nEXPOSE 9229 ${PORT}', 5000],
   ['FROM a\nEXPOSE ${PORT:-8000}', 8000],
   ['FROM a\nENV PORT 7000', 7000],
+  ['FROM a\nEXPOSE 9000', 9000],
+  ['FROM php:fpm\nEXPOSE 9000 80', 80],
+  ['FROM php:fpm\nEXPOSE 9000\nCMD php artisan serve --port 9000', 9000],
   ['FROM a\nEXPOSE 81\nRUN python <<EOF\nfrom x import y\nEOF\n', 81],
 ])('%j listens on %d', (text, port) => {
   expect(readDockerfile(text)).toMatchObject({ port, setsPort: false });
@@ -16,7 +19,7 @@ test.each([
 test.each(['FROM a', 'FROM a\n# EXPOSE 80', 'FROM a\nEXPOSE $UNSET 99999'])(
   '%j gets a port in $PORT',
   (text) => {
-    expect(readDockerfile(text)).toEqual({
+    expect(readDockerfile(text)).toMatchObject({
       port: 8080,
       setsPort: true,
       warnings: [expect.stringContaining('PORT=8080')],
@@ -24,9 +27,31 @@ test.each(['FROM a', 'FROM a\n# EXPOSE 80', 'FROM a\nEXPOSE $UNSET 99999'])(
   },
 );
 
-test('a VOLUME gets a warning', () => {
-  const { warnings } = readDockerfile('FROM a\nEXPOSE 80\nVOLUME ["/data", "/uploads"]');
-  expect(warnings).toEqual([expect.stringContaining('VOLUME /data /uploads.')]);
+test.each([
+  'FROM php:8-fpm',
+  'FROM php:8-fpm-alpine AS a\nEXPOSE 9000\nFROM a',
+  'FROM debian\nEXPOSE 9000\nCMD ["php-fpm8.4", "-F"]',
+])('%j has only php-fpm', (text) => {
+  const warnings = [expect.stringContaining('does not speak HTTP')];
+  expect(readDockerfile(text)).toMatchObject({ port: 8080, warnings });
+});
+
+test.each([
+  ['FROM a\nWORKDIR /srv\nWORKDIR shop', '/srv/shop'],
+  ['FROM a AS b\nENV HOME="/app"\nWORKDIR $HOME\nFROM b', '/app'],
+  ['FROM a\nWORKDIR shop', undefined],
+  ['FROM a\nWORKDIR $OF_THE_BASE/shop', undefined],
+])('%j works in %s', (text, workdir) => {
+  expect(readDockerfile(text).workdir).toBe(workdir);
+});
+
+test('a last stage for development is replaced, or gets a warning', () => {
+  const text = 'FROM a AS prod\nEXPOSE 80\nFROM a AS app-dev\nEXPOSE 81';
+  const warnings = [expect.stringContaining('app-dev, which seems to be for development')];
+  const canTarget = { canTarget: true };
+  expect(readDockerfile(text, canTarget)).toMatchObject({ target: 'prod', port: 80, warnings: [] });
+  expect(readDockerfile(text)).toMatchObject({ target: undefined, port: 81, warnings });
+  expect(readDockerfile(text.replace('prod', 'b'), canTarget)).toMatchObject({ warnings });
 });
 
 test.each([

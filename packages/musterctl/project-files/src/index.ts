@@ -44,7 +44,7 @@ export { quoteWord } from './compose/unit-builder.ts';
 export { describeFsError } from './disk/file-problem.ts';
 export { readFileWithLimit } from './disk/read-file.ts';
 export { inspectDockerfile } from './dockerfile/inspect-dockerfile.ts';
-export { parseDockerfile, withoutLinkFlags } from './dockerfile/parse-dockerfile.ts';
+export { argumentsOf, parseDockerfile, withoutLinkFlags } from './dockerfile/parse-dockerfile.ts';
 export type { DockerfileInstruction } from './dockerfile/parse-dockerfile.ts';
 export { findUnsupportedSyntax } from './dockerfile/unsupported-syntax.ts';
 export type { Environment, EnvironmentOptions } from './environments/environment.ts';

@@ -93,6 +93,7 @@ export const projectHelp = {
       ['new node --worker bin/jobs --check /up', 'adds a worker, and checks /up'],
       ["new --cron '0 3 * * * node report.js'", 'adds a nightly job, also to an existing project'],
       ['new --update', 'follows the application, and renews the scripts and Node.js'],
+      ['new container --dockerfile docker/Dockerfile', 'lets a machine build that Dockerfile'],
       ['new postgres', 'writes a PostgreSQL that is replicated on three machines'],
       ['new sync git@git.example:shop.git --path units', 'lets the cluster follow a repository'],
       ['new static --project docs', 'writes the project docs, which serves the folder dist'],

@@ -1,8 +1,9 @@
-import { basename } from 'node:path';
+import { statSync } from 'node:fs';
+import { basename, relative, sep } from 'node:path';
 import { readEnabledUnits } from '@muster/project-files';
 import { Argument, InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import { reservedNameProblem } from '@muster/core';
+import { reservedNameProblem, tryOrNull } from '@muster/core';
 import { exactHostProblem } from '@muster/core/routes';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';
 import { parseProjectName } from '@muster/cli-base/args/option-values';
@@ -17,6 +18,7 @@ import {
 } from '@muster/new-project/change-application-project';
 import { parseNodeVersion, updateNodePin } from '@muster/new-project/choose-node-pin';
 import { detectStack, nothingFoundMessage } from '@muster/new-project/detect-stack';
+import { findDockerfile } from '@muster/new-project/find-dockerfile';
 import { createPostgresFolder, updatePostgresFolder } from '@muster/new-project/postgres-folder';
 import { databaseNames, stackNames } from '@muster/new-project/stack-templates';
 import type { DatabaseName } from '@muster/new-project/stack-templates';
@@ -38,6 +40,7 @@ interface NewOptions extends NewSyncOptions {
   readonly cron?: readonly string[];
   readonly check?: string;
   readonly dbVariable?: readonly string[];
+  readonly dockerfile?: string;
   readonly build?: boolean;
   readonly force?: boolean;
   readonly node?: string;
@@ -84,6 +87,7 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
       'the Node.js to pin (default: that of .nvmrc or engines, or 24)',
       parseNode,
     )
+    .option('--dockerfile <path>', 'for container: the Dockerfile to build', parseDockerfilePath)
     .option('--build', 'let a machine build a static site or a Go module')
     .option('--no-build', 'send this folder as it is, for the runtime that the machines have')
     .option('--force', 'go on if the units probably cannot serve, or a change does not merge')
@@ -165,7 +169,9 @@ const buildsByDefault = new Map([
   ['binary', false],
 ]);
 
-function assertOptionsFit(stack: string, { build, node }: NewOptions): void {
+function assertOptionsFit(stack: string, { build, node, dockerfile }: NewOptions): void {
+  if (dockerfile !== undefined && stack !== 'container')
+    throw new UsageError('--dockerfile is only for "new container"');
   if (build !== undefined && !buildsByDefault.has(stack)) {
     const stacks = [...buildsByDefault.keys()].join(', ');
     throw new UsageError(`--${build ? '' : 'no-'}build is only for ${stacks}`);
@@ -208,12 +214,12 @@ function add(
   context: CommandContext,
 ): Promise<string[]> {
   const given = { ...options, stack };
-  for (const key of ['stack', 'project', 'host', 'build'] as const) {
+  for (const key of ['stack', 'project', 'host', 'build', 'dockerfile'] as const) {
     if (given[key] === undefined || given[key] === existing[key]) continue;
     const has =
       key === 'build'
         ? `${existing.build ? 'with' : 'without'} a build`
-        : `with another ${key} (${existing[key]})`;
+        : `with another ${key} (${existing[key] ?? 'the default'})`;
     throw new CommandFailedError(
       `"units" exists already, ${has}, and nothing was written: leave that out to add to it, or move it away`,
     );
@@ -238,7 +244,7 @@ function writeUnits(options: NewOptions): string[] {
 }
 
 function requestOf(stack: string, options: NewOptions): ApplicationRequest {
-  const { start, migrate, check, node } = options;
+  const { start, migrate, check, node, dockerfile } = options;
   return {
     stack,
     ...chooseNames(options),
@@ -250,6 +256,7 @@ function requestOf(stack: string, options: NewOptions): ApplicationRequest {
     cronLines: options.cron ?? [],
     check,
     build: options.build ?? buildsByDefault.get(stack) ?? false,
+    dockerfile: stack === 'container' ? (dockerfile ?? findDockerfile()) : undefined,
     node,
     force: options.force ?? false,
   };
@@ -265,6 +272,7 @@ const applicationOptions = new Map([
   ['cron', '--cron'],
   ['check', '--check'],
   ['dbVariable', '--db-variable'],
+  ['dockerfile', '--dockerfile'],
 ]);
 
 function givenApplicationOption(options: NewOptions): string | undefined {
@@ -317,6 +325,15 @@ function parseNode(value: string): string {
   const version = parseNodeVersion(value);
   if (version !== null) return version;
   throw new InvalidArgumentError('It needs a version, such as 22 or 22.11.0.');
+}
+
+/** Returns the path from this folder, with slashes. */
+function parseDockerfilePath(value: string): string {
+  const path = relative('.', value).replaceAll(sep, '/');
+  if (/^(?!\.\.\/)[\w./-]+$/.test(path) && tryOrNull(() => statSync(path))?.isFile()) return path;
+  throw new InvalidArgumentError(
+    'It needs a file below this folder, without spaces in its path, such as docker/Dockerfile.',
+  );
 }
 
 function addCommand(value: string, earlier: readonly string[] = []): string[] {
