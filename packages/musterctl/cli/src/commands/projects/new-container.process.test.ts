@@ -81,6 +81,7 @@ test('Laravel gets its Dockerfile, its stage and its database in each unit', asy
   expect(out).toContain('musterctl env set shop APP_KEY');
   expect(out).not.toContain('database.sqlite');
   expect(read('units/shop-web@.container')).toContain('\nCheck=/up\n');
+  await expectCleanLint();
 
   writeFiles(cli().dir, { 'docker/other/Dockerfile': 'FROM php\nCOPY . .\n' });
   expect((await run('new --update')).out).toBe('The units are up to date.\n');
