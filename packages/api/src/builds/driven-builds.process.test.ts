@@ -248,8 +248,8 @@ test('[nightly] an output of 190,000 files costs no server its lease', async () 
 
   expect(last).toMatchObject({ type: 'done' });
   expect((await kim.bundles()).trees).toMatchObject([{ files: 190_000 }]);
-  const halfOfDefaultLeaseMs = 4000;
-  expect(delay.max / 1e6).toBeLessThan(halfOfDefaultLeaseMs);
+  const leaderLeaseMs = 3000;
+  expect(delay.max / 1e6).toBeLessThan(leaderLeaseMs);
 }, 600_000);
 
 describe('musterctl', () => {
