@@ -80,3 +80,16 @@ test.each([
   const machines = [machine('a', 8192, { release: newer }), machine('b', 512, { release: older })];
   expect(choose(machines)[0]).toBe('b');
 });
+
+test('an image is built with the newest podman that can take it, whatever the release', () => {
+  const forImage = (machines: BuildMachine[]): string =>
+    chooseBuildMachine(machines, { ...needs, image: { authFile: null } }, new Map()).machine.id;
+  const machines = [
+    machine('a', 8192),
+    machine('b', 8192, { podman: '5.4.2', release: '12' }),
+    machine('c', 8192, { podman: '5.10.0', release: '13' }),
+    machine('d', 8192, { podman: '6.0.0', awaySince: 1 }),
+  ];
+  expect(forImage(machines)).toBe('c');
+  expect(() => forImage(machines.slice(0, 1))).toThrow('--install podman');
+});

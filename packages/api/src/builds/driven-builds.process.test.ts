@@ -292,3 +292,12 @@ describe('musterctl', () => {
     expect(await storedKeys()).toEqual([key]);
   });
 });
+
+test('a deployer cannot build an image, and gets no builder for it', async () => {
+  const dockerfile = { dockerfile: 'FROM scratch', target: null, authFile: null };
+  const image = { name: 'a'.repeat(12), args: [], declaredArgs: [], secrets: [], ...dockerfile };
+  const before = cluster.placed.store.revision;
+  const { result } = await follow(ci, jobOf({ image }), 'a deployer cannot build an image');
+  expect(await result).toMatchObject({ type: 'failed', isInterrupted: false });
+  expect(cluster.placed.store.revision).toBe(before);
+});

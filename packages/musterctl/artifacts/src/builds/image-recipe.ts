@@ -138,8 +138,9 @@ function findMissingFiles(
     const matches = matcherOf(path);
     const ignored = [...ignoredByGit].find((each) => matches(each, false) || isBelow(path, each));
     if (ignored !== undefined) {
+      const rule = `!${escapeIgnorePattern(posix.resolve('/', ignored))}`;
       const rules = displayPath(bundle.label, '.musterignore');
-      const message = `the build does not get ${path}, because git ignores ${ignored}: write "!${escapeIgnorePattern(ignored)}" into ${rules}, or let the Dockerfile make it`;
+      const message = `the build does not get ${path}, because git ignores ${ignored}: write "${rule}" into ${rules}, or let the Dockerfile make it`;
       return { line, message };
     }
     const message = isGlob
