@@ -274,7 +274,7 @@ describe('requests to the cluster', () => {
 
 test('every operand and every option value has a source or is listed as free text', async () => {
   const free =
-    '--migrate --worker --check --db-variable --node ' +
+    '--start --cron --migrate --worker --check --db-variable --node ' +
     '--port --listen --memory --cpus --units --ports --connect --host --hosts --deny-addresses ' +
     '--disk --snapshot --retry ' +
     '--env --share --address --etcd --wait --branch --tag --commit --path --profile --install ' +

@@ -66,6 +66,7 @@ const valueSources: Readonly<Record<string, CompletionSource>> = {
   '--cluster': logins,
   '--directory': 'file',
   '--save': 'file',
+  '--dockerfile': 'file',
 };
 
 /** Returns the source of candidates for an option's value, or undefined if it is free text. */
