@@ -5,7 +5,7 @@ import { readBackupDetails, removeLocalCopy, removeProjectData } from '@muster/d
 import { openKeptUnitsFile, readSystemDetails } from '@muster/host';
 import type { ProxyController } from '@muster/ingress';
 import type { FirewallController } from '@muster/network';
-import type { BundleService } from '@muster/provision';
+import type { BundleService, MachineCaches } from '@muster/provision';
 import type { MembershipComponent, ServerHealthComponent } from '@muster/servers';
 import { openInspector, QueuedLinter } from '@muster/systemd';
 import type { LocalExecRunner, Podman, UsageMeter } from '@muster/systemd';
@@ -20,6 +20,7 @@ const lintTimeoutMs = 10_000;
 /** The components that the API serves. They are created before it. */
 export interface ApiComponents {
   readonly files: BundleService;
+  readonly caches: MachineCaches;
   readonly health: ServerHealthComponent;
   readonly member: MembershipComponent | null;
   readonly runner: LocalExecRunner;

@@ -19,6 +19,7 @@ import { assertJoinedMachineId, createMachineAcceptance } from './machine-accept
 import { checkConfiguredCertificates, logCertificateProblems } from './certificate-warnings.ts';
 import { createPodman } from './create-agent.ts';
 import { createApi } from './create-api.ts';
+import { createCaches } from './create-caches.ts';
 import { openAssignmentFile } from './create-offline-start.ts';
 import { createExecRunner } from './create-runner.ts';
 import { initialDaemonStatus } from './create-status-line.ts';
@@ -85,7 +86,10 @@ function createServices(
   signal: AbortSignal,
 ): Services {
   const { config, running, registry, metrics, clock, log } = context;
+  const containers = createPodman(context);
+  const caches = createCaches(context);
   const files = createBundleService(context, {
+    caches,
     architecture: facts.architecture,
     assignments: openAssignmentFile(context),
     peers: (machine, apiUrl) => api.peers(machine, apiUrl),
@@ -115,9 +119,9 @@ function createServices(
   });
   const proxy = createProxyController(context, credentialFetcher(config, registry));
   metrics.setSources({ traffic: () => proxy.traffic });
-  const containers = createPodman(context);
   const components = {
     files,
+    caches,
     health,
     member,
     runner,

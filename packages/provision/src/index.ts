@@ -1,3 +1,5 @@
+export { MachineCaches } from './caches/machine-caches.ts';
+export type { MachineCache } from './caches/machine-caches.ts';
 export { createCredentialController, credentialFetcher } from './credentials/create-controller.ts';
 export { openCredentialFiles } from './credentials/credential-files.ts';
 export { createBundleService } from './files/create-bundle-service.ts';

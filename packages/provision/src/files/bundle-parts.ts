@@ -53,6 +53,8 @@ export interface MachineBundlesOptions extends ClockAndLog {
   readonly notes: Pick<StateFile<BundleTimestampsByDigest>, 'load' | 'save'>;
   /** Returns how many more bytes the store may take. It is negative if the reserve is in use. */
   readonly roomBytes: () => Promise<number>;
+  /** Removes caches until `isEnough`. See `MachineCaches.free`. */
+  readonly freeCaches?: (isEnough: () => Promise<boolean>) => Promise<number>;
   /** Called when `Machine.lacksRoomForTrees` changes. */
   readonly onRoom: (isLacking: boolean) => void;
   readonly observer?: BundleMetricsRecorder;

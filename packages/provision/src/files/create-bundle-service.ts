@@ -6,6 +6,7 @@ import type { ComponentContext, MachineRecordUpdater } from '@muster/host';
 import type { Registry } from '@muster/registry';
 import { defaultUnitDirectory } from '@muster/systemd';
 import type { Metrics } from '@muster/telemetry';
+import type { MachineCaches } from '../caches/machine-caches.ts';
 import { LocalBundleManager } from './machine-bundles.ts';
 import { openBundleTimestampsFile, bundleStoreDirectory } from './store-files.ts';
 import type { MachineBundlesOptions } from './bundle-parts.ts';
@@ -15,12 +16,13 @@ import { assignedBundles, installedBundles, mountedBundles } from './bundles-in-
 export type BundleService = ReturnType<typeof createBundleService>;
 
 interface BundleServiceOptions extends Pick<MachineBundlesOptions, 'architecture' | 'peers'> {
+  readonly caches: Pick<MachineCaches, 'free'>;
   readonly assignments: AssignmentDiskStore;
 }
 
 export function createBundleService(
   context: ComponentContext & { readonly registry: Registry; readonly metrics: Metrics },
-  { architecture, peers, assignments }: BundleServiceOptions,
+  { architecture, peers, assignments, caches }: BundleServiceOptions,
 ) {
   const { config, running, registry, metrics, clock, env } = context;
   const log = context.log.child({ component: 'files' });
@@ -45,6 +47,7 @@ export function createBundleService(
       const { bavail, bsize } = await statfs(directory).catch(() => statfs(config.state));
       return bavail * bsize - reserveBytes();
     },
+    freeCaches: (isEnough) => caches.free(isEnough),
     onRoom: (isLacking) => updateMachine?.({ lacksRoomForTrees: isLacking || undefined }),
     clock,
     log,

@@ -59,19 +59,25 @@ export class BundleJanitor {
     }
   }
 
-  /** Removes all unneeded bundles and files now, without the usual grace period. Never rejects. */
-  async makeRoom(): Promise<void> {
-    const { store, log } = this.#parts;
+  /**
+   * Removes all unneeded bundles and files now, without the usual grace period, and then caches
+   * until there is room for `bytes`. Never rejects.
+   */
+  async makeRoom(bytes = 0): Promise<void> {
+    const { store, log, roomBytes, freeCaches } = this.#parts;
     const failed = (err: unknown): void => log.debug({ err }, 'cannot make room for files');
     await this.#survey(0).catch(failed);
     await store.prune(0).catch(failed);
+    await freeCaches?.(async () => (await roomBytes()) >= bytes).catch(failed);
   }
 
   async #pass(signal: AbortSignal): Promise<void> {
-    const { store, clock, roomBytes, log } = this.#parts;
+    const { store, clock, roomBytes, freeCaches, log } = this.#parts;
     const now = clock.monotonic();
     const hasTrees = (await store.list()).length + (await store.damaged()).length > 0;
-    if (hasTrees && (await roomBytes()) < 0) await this.makeRoom();
+    const isShort = (await roomBytes()) < 0;
+    if (isShort && !hasTrees) await freeCaches?.(async () => (await roomBytes()) >= 0);
+    if (isShort && hasTrees) await this.makeRoom();
     else if (now - this.#surveyedAt >= hourMs) {
       await this.#survey(dayMs).catch((err: unknown) => {
         log.warn({ err }, 'no tree is removed, because it is not known which ones are needed');

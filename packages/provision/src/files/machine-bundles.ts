@@ -108,7 +108,8 @@ export class LocalBundleManager implements BundleProvider {
     try {
       await store.add(manifest, openOnce, options).catch(async (error: unknown) => {
         if (!(error instanceof FilesNoSpaceError)) throw error;
-        await this.#janitor.makeRoom();
+        // Each entry may take up to a block more than its size.
+        await this.#janitor.makeRoom(manifest.bytes + manifest.entries.length * 4096);
         if (stream.isOpen) throw error;
         await store.add(manifest, open, options);
       });
