@@ -20,7 +20,7 @@ const order: Readonly<Record<string, string>> = {
     'common access render limits firewall routes credentials files rolling-updates units projects previews machines use updates backups runs builds data cluster problems',
   api: 'http v1 lists access listen names timers limits firewall encryption routes credentials files rolling-updates units projects machines use updates servers backups restores runs builds data local cluster problems notify inspect journals events fleet',
   host: 'runtime config state-files machine',
-  provision: 'names credentials files caches probes',
+  provision: 'names credentials caches files probes',
   network: 'nftables isolation firewall encryption',
   data: 'scripts operations machine',
   ingress: 'haproxy proxy certificates',
