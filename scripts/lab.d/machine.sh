@@ -87,7 +87,8 @@ machine_boot() {
   # podman needs these system calls, a file system that is not an overlay, and the settings of the
   # machine's own network namespace.
   if system_has_podman; then
-    mkdir -p "$M/containers"
+    mkdir -p "$M/containers" "$M/image-builds"
+    binds+=(--bind="$M/image-builds:/var/cache/muster_images")
     environment+=(SYSTEMD_NSPAWN_API_VFS_WRITABLE=network)
     binds+=(--bind="$M/containers:/var/lib/containers" --capability=CAP_NET_ADMIN --system-call-filter='bpf keyctl add_key')
   fi
