@@ -77,13 +77,19 @@ export function createMetrics(clock: Clock, registers = new Registry()) {
   };
 }
 
-function isolationMetrics(factory: MetricFactory): (project: string, count: number) => void {
+function isolationMetrics(factory: MetricFactory): {
+  add(project: string, count: number): void;
+  remove(project: string): void;
+} {
   const refusals = factory.counter(
     'muster_project_refused_connections_total',
     'TCP connections and UDP packets from this machine that `--connect` has refused, by project.',
     ['project'],
   );
-  return (project, count) => refusals.inc({ project }, count);
+  return {
+    add: (project, count) => refusals.inc({ project }, count),
+    remove: (project) => refusals.remove({ project }),
+  };
 }
 
 function addProblemMetrics(factory: MetricFactory, read: MetricSources['problems']): void {

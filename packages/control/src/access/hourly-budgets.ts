@@ -39,8 +39,8 @@ class DeployerWriteBudgets {
     const { maxBytes, what } = stores[store];
     const now = this.#clock.monotonic();
     const key = `${store} ${project}`;
-    const last = this.#hours.get(key);
-    const { endsAt, spent } = last && last.endsAt > now ? last : { endsAt: now + hourMs, spent: 0 };
+    for (const [each, hour] of this.#hours) if (hour.endsAt <= now) this.#hours.delete(each);
+    const { endsAt, spent } = this.#hours.get(key) ?? { endsAt: now + hourMs, spent: 0 };
     if (spent + bytes <= (isRetreat ? 2 : 1) * maxBytes)
       return void this.#hours.set(key, { endsAt, spent: spent + bytes });
     const seconds = Math.ceil((endsAt - now) / 1000);

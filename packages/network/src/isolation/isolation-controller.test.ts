@@ -32,6 +32,7 @@ let limits: Watch<ProjectNetwork>;
 let machines: Watch<{ address: string }>;
 let loads: IsolationPolicy[];
 let refusals: number[];
+let series: Set<string>;
 let now: number;
 
 function boot(changes: Partial<IsolationFirewall> = {}, isOnHold = false): IsolationController {
@@ -49,13 +50,18 @@ function boot(changes: Partial<IsolationFirewall> = {}, isOnHold = false): Isola
       isInstalled: () => loads.length > 0,
       hasProcesses: async () => false,
       startSlices: async () => '',
+      stopSlicesExcept: async () => undefined,
+      removeProject: async () => undefined,
       load: async (loaded) => void loads.push(loaded),
       areLoaded: async () => true,
       refusals: async () => new Map(),
       remove: async () => undefined,
       ...changes,
     },
-    onRefusals: (_, count) => refusals.push(count),
+    refusalMetric: {
+      add: (project, count) => [series.add(project), refusals.push(count)],
+      remove: (project) => series.delete(project),
+    },
     clock: { ...createClock(), monotonic: () => now },
     log: { debug: jest.fn(), info: jest.fn(), warn: jest.fn(), error: jest.fn() },
   });
@@ -63,7 +69,7 @@ function boot(changes: Partial<IsolationFirewall> = {}, isOnHold = false): Isola
 
 beforeEach(() => {
   stateDirectory = mkdtempSync(join(tmpdir(), 'isolation-'));
-  [isOnline, refusals, now] = [true, [], 0];
+  [isOnline, refusals, series, now] = [true, [], new Set(), 0];
   [limits, machines] = [new Watch(), new Watch()];
   limits.records.set('shop', shop).set('blog', blog);
   machines.records.set('m1', { address: '192.0.2.1' });
@@ -185,6 +191,35 @@ test('a flushed table and a restarted slice are repaired, and each refusal count
   slices = '2';
   await controller.prepare('shop');
   expect(loads).toHaveLength(3);
+});
+
+test.each([
+  { gone: ['pr7'], busy: [], slices: ['blog', 'shop'], deleted: ['pr7'], left: ['shop'] },
+  { gone: ['pr7', 'shop'], busy: [], slices: ['blog'], deleted: [], left: [] },
+  {
+    gone: ['pr7'],
+    busy: ['pr7'],
+    slices: ['blog', 'pr7', 'shop'],
+    deleted: [],
+    left: ['pr7', 'shop'],
+  },
+])('a removed project leaves no slice, counter or metric once it is idle: %j', async (row) => {
+  limits.records.set('pr7', { ...shop, project: 'pr7' });
+  const end = new AbortController();
+  const stopSlicesExcept = jest.fn(async (_: readonly string[]) => end.abort());
+  const removeProject = jest.fn(async (_: string) => undefined);
+  const controller = boot({
+    stopSlicesExcept,
+    removeProject,
+    hasProcesses: async (project) => row.busy.some((each) => each === project),
+    refusals: async () => new Map(Object.entries({ _unknown: 0, pr7: 1, shop: 2 })),
+  });
+  for (now of [0, 15_000]) await controller.prepare('shop');
+  for (const project of row.gone) limits.records.delete(project);
+  await controller.run(() => undefined, end.signal);
+  expect(stopSlicesExcept.mock.calls).toEqual([[row.slices]]);
+  expect(removeProject.mock.calls.flat()).toEqual(row.deleted);
+  expect([...series]).toEqual(['_unknown', ...row.left]);
 });
 
 test('only IP addresses of machines get into the rules', () => {

@@ -9,12 +9,12 @@ import { IsolationError, openIsolationFirewall } from './nftables.ts';
 import type { IsolationFirewall } from './nftables.ts';
 import { IsolationPolicySource } from './policy-source.ts';
 import type { PolicySourceOptions } from './policy-source.ts';
-import { isIsolated } from './rules.ts';
+import { isIsolated, unknownProject } from './rules.ts';
 import type { IsolationPolicy } from './rules.ts';
 
 interface IsolationOptions extends PolicySourceOptions {
   readonly firewall: IsolationFirewall;
-  readonly onRefusals: Metrics['connectionsRefused'];
+  readonly refusalMetric: Metrics['connectionsRefused'];
   readonly log: Log;
 }
 
@@ -39,7 +39,9 @@ export class IsolationController {
   /** The policy and the slices for which the tables were loaded, or null if that is unknown. */
   #loaded: string | null = null;
   #listedAt = -Infinity;
-  #counted: ReadonlyMap<string, number> = new Map();
+  #counted = new Map<string, number>();
+  /** The projects for which a counter was seen, and which therefore have a series in the metric. */
+  readonly #metered = new Set<string>();
   #hasPassedProbe = false;
   /** The projects of the last attempt that has succeeded. */
   #enforcedProjects: string | null = null;
@@ -99,12 +101,34 @@ export class IsolationController {
   }
 
   async #pass(): Promise<void> {
-    await this.#passes.run(async () => this.#enforce(await this.#source.read()));
+    await this.#passes.run(async () => {
+      const policy = await this.#source.read();
+      await this.#enforce(policy);
+      await this.#removeLeftovers(policy).catch((err: unknown) => {
+        this.#options.log.warn({ err }, 'cannot remove the slice or the rules of a former project');
+      });
+    });
     // A slice that is restarted gets a new cgroup, which counts as unknown until the next load.
     const before = this.#watches;
     this.#watches = new InotifyWatches(() => this.changed());
     if (this.#loaded !== null) this.#watches.add(this.#options.firewall.sliceDirectory);
     before?.close();
+  }
+
+  /** Removes the slices of projects without limits, and the counters of those without rules. */
+  async #removeLeftovers({ projects }: IsolationPolicy): Promise<void> {
+    const { firewall, refusalMetric } = this.#options;
+    await firewall.stopSlicesExcept(projects.map(({ project }) => project));
+    // After a failure, the former rules may still be in force.
+    if (this.#failure !== null) return;
+    const isolated = new Set(projects.filter(isIsolated).map(({ project }) => project));
+    for (const project of this.#metered) {
+      if (isolated.has(project) || project === unknownProject) continue;
+      if (this.#loaded !== null) await firewall.removeProject(project);
+      refusalMetric.remove(project);
+      this.#counted.delete(project);
+      this.#metered.delete(project);
+    }
   }
 
   /** Sets `#failure` instead of rejecting. */
@@ -168,16 +192,17 @@ export class IsolationController {
 
   /** Passes on the refusals since the last call. */
   async #countRefusals(): Promise<void> {
-    const { firewall, onRefusals, clock } = this.#options;
+    const { firewall, refusalMetric, clock } = this.#options;
     const tables = [await firewall.refusals('ordinary'), await firewall.refusals('owned')];
     this.#listedAt = clock.monotonic();
     // The owned table sees a refused packet only while the ordinary one is missing.
     const counted = tables[0] ?? tables[1] ?? new Map<string, number>();
     for (const [project, count] of counted) {
       const before = tables[0] === null ? 0 : (this.#counted.get(project) ?? 0);
-      onRefusals(project, count < before ? count : count - before);
+      refusalMetric.add(project, count < before ? count : count - before);
+      this.#metered.add(project);
     }
-    this.#counted = tables[0] ?? new Map();
+    this.#counted = new Map(tables[0]);
   }
 
   #report(problem: string | null): void {
@@ -205,7 +230,7 @@ export function createIsolationController(
     clock,
     stateDirectory: config.state,
     firewall: openIsolationFirewall(),
-    onRefusals: metrics.connectionsRefused,
+    refusalMetric: metrics.connectionsRefused,
     log: log.child({ component: 'isolation' }),
   });
   onStoreCurrentChange(registry, () => controller.changed());

@@ -1,4 +1,4 @@
-import { existsSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { MusterError } from '@muster/core';
 import { projectSliceName } from '@muster/core/confinement';
 import { readFileIfPresent } from '@muster/host';
@@ -9,6 +9,7 @@ import {
   isolationScripts,
   isolationTables,
   refusalCounterPrefix,
+  removalScript,
 } from './rules.ts';
 import type { IsolationPolicy } from './rules.ts';
 
@@ -30,12 +31,16 @@ export interface IsolationFirewall {
   hasProcesses(project: string): Promise<boolean>;
   /** Starts the missing slices. Returns a text that changes when one of them gets a new cgroup. */
   startSlices(projects: readonly string[]): Promise<string>;
+  /** Stops the slices of all other projects, except those that have a process or a loaded unit. */
+  stopSlicesExcept(projects: readonly string[]): Promise<void>;
   /** Replaces the rules. At least one table is in force throughout. */
   load(policy: IsolationPolicy): Promise<void>;
   /** Returns whether both tables have their rules. */
   areLoaded(): Promise<boolean>;
   /** Returns the number of refusals of each project in a table, or null if it is not loaded. */
   refusals(table: keyof typeof isolationTables): Promise<ReadonlyMap<string, number> | null>;
+  /** Deletes the empty chain and the counter that `load` leaves of a project without rules. */
+  removeProject(project: string): Promise<void>;
   /** Removes the tables and the service, if there are any. */
   remove(): Promise<void>;
 }
@@ -44,6 +49,9 @@ const sliceDropInPath = `/run/systemd/system/${confinedSliceName}.d/muster-isola
 
 /** A restart would give the slice a new cgroup, which no rule matches. */
 const sliceDropIn = '[Unit]\nRefuseManualStop=yes\n';
+
+/** No unit of a project with limits starts during a pass, so a backlog is spread over several. */
+const maxStopsPerPass = 20;
 
 export function openIsolationFirewall(): IsolationFirewall {
   const isUnified = existsSync('/sys/fs/cgroup/cgroup.controllers');
@@ -64,15 +72,15 @@ export function openIsolationFirewall(): IsolationFirewall {
       return asksKernel ? tables.check(isolationProbeScript(prefix)) : null;
     },
     isInstalled: () => tables.isInstalled(),
-    hasProcesses: async (project) => {
-      const path = `${sliceDirectory}/${projectSliceName(project)}/cgroup.events`;
-      return /^populated 1$/m.test((await readFileIfPresent(path)) ?? '');
-    },
+    hasProcesses: (project) => isPopulated(`${sliceDirectory}/${projectSliceName(project)}`),
     startSlices: (projects) => startSlices(sliceDirectory, projects.map(projectSliceName)),
+    stopSlicesExcept: (projects) =>
+      stopUnusedSlices(sliceDirectory, new Set(projects.map(projectSliceName))),
     load: (policy) =>
       tables.load(isolationScripts(policy, prefix), { [sliceDropInPath]: sliceDropIn }),
     areLoaded: () => tables.areLoaded(),
     refusals: async (table) => readRefusals(await tables.list('counters', table)),
+    removeProject: (project) => tables.change(removalScript(project)),
     remove: async () => {
       if (tables.isInstalled()) await tables.remove(sliceDropInPath);
     },
@@ -84,6 +92,24 @@ async function startSlices(parent: string, slices: readonly string[]): Promise<s
   const missing = slices.filter((slice) => idOf(slice) === undefined);
   if (missing.length > 0) await runOrThrow('systemctl', 'start', ...missing);
   return slices.map(idOf).join();
+}
+
+async function isPopulated(cgroup: string): Promise<boolean> {
+  return /^populated 1$/m.test((await readFileIfPresent(`${cgroup}/cgroup.events`)) ?? '');
+}
+
+async function stopUnusedSlices(parent: string, kept: ReadonlySet<string>): Promise<void> {
+  const names = existsSync(parent) ? readdirSync(parent) : [];
+  const others = names.filter((name) => name.endsWith('.slice') && !kept.has(name));
+  let stopped = 0;
+  for (const slice of others) {
+    if (await isPopulated(`${parent}/${slice}`)) continue;
+    // A stop would also end the units without a process, such as a socket that listens.
+    const units = await runOrThrow('systemctl', 'show', '--property=RequiredBy', '--value', slice);
+    if (units.trim() !== '') continue;
+    await runOrThrow('systemctl', 'stop', '--job-mode=fail', slice);
+    if (++stopped === maxStopsPerPass) return;
+  }
 }
 
 interface CounterListing {

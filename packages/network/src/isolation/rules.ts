@@ -24,7 +24,7 @@ export const refusalCounterPrefix = 'refused-';
 export const confinedSliceName = 'confined.slice';
 
 /** Stands for each slice that the rules do not know. No project can have this name. */
-const unknownProject = '_unknown';
+export const unknownProject = '_unknown';
 /** These are the ports of DNS and of the proxy. */
 const sharedPorts = '53, 80, 443';
 
@@ -48,6 +48,14 @@ export function isolationProbeScript(cgroupPrefix: string): string {
   ];
   const body = ['flags owner', counterOf(unknownProject), ...nftBlock('chain probe', rules)];
   return `${nftBlock('table inet muster-probe', body).join('\n')}\n`;
+}
+
+/** Deletes a project's chain and counter, if they exist. nft refuses while a rule uses them. */
+export function removalScript(project: string): string {
+  const table = `inet ${isolationTables.ordinary}`;
+  return [`chain ${table} project-${project}`, `counter ${table} ${refusalCounterPrefix}${project}`]
+    .map((object) => `add ${object}; delete ${object}`)
+    .join('; ');
 }
 
 function tableBody(policy: IsolationPolicy, cgroupPrefix: string, priority: number): string[] {

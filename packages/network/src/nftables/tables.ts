@@ -70,6 +70,11 @@ export class NftTables {
     await runOrThrow('systemctl', 'restart', this.#service);
   }
 
+  /** Runs commands of nft as one transaction. Only the ordinary table accepts them. */
+  async change(commands: string): Promise<void> {
+    await runOrThrow(requireNft(), commands);
+  }
+
   /** Returns nft's JSON for the objects of a kind, such as `counters`, or null without the table. */
   async list(kind: string, table: keyof TablePair<string>): Promise<string | null> {
     const listing = ['list', kind, 'table', 'inet', this.#options.tables[table]];
@@ -154,9 +159,11 @@ async function runToEnd(...command: readonly string[]): Promise<ProgramResult> {
   return result;
 }
 
-export async function runOrThrow(...command: readonly string[]): Promise<void> {
-  const { status, errorText } = await runToEnd(...command);
+/** Returns the program's output. */
+export async function runOrThrow(...command: readonly string[]): Promise<string> {
+  const { status, stdout, errorText } = await runToEnd(...command);
   if (status !== 0) throw new NftablesError(`${command[0]} failed: ${firstLine(errorText)}`);
+  return stdout;
 }
 
 function firstLine(output: string): string {
