@@ -206,8 +206,8 @@ test.each([
 ])('a removed project leaves no slice, counter or metric once it is idle: %j', async (row) => {
   limits.records.set('pr7', { ...shop, project: 'pr7' });
   const end = new AbortController();
-  const stopSlicesExcept = jest.fn(async (_: readonly string[]) => end.abort());
-  const removeProject = jest.fn(async (_: string) => undefined);
+  const stopSlicesExcept = jest.fn(async () => end.abort());
+  const removeProject = jest.fn(async () => undefined);
   const controller = boot({
     stopSlicesExcept,
     removeProject,
