@@ -60,6 +60,7 @@ const meanings: Readonly<Record<EventType, string>> = {
   'rollout-begun': 'A revision of a project was applied.',
   'rollout-done': 'The rollout of a revision finished.',
   'project-destroyed': 'A project was destroyed.',
+  'revision-expired': 'An old revision of a project was removed to free disk space.',
   'credential-set': 'A secret got a new value.',
   'credential-removed': 'A secret was removed.',
   'home-changed': 'A sticky unit was pinned to a machine, or is no longer pinned.',

@@ -82,3 +82,4 @@ export type {
 } from './model/bundle.ts';
 export { describeDownload } from './model/unit-state.ts';
 export type { PendingDownload } from './model/unit-state.ts';
+export { usedUnitFiles } from './projects/used-unit-files.ts';

@@ -7,6 +7,7 @@ import { encodeAttempt, parseLimits } from './records/project-codec.ts';
 import {
   projectLimitsWrite,
   activateRevisionWrite,
+  expireRevisionsWrite,
   unitFileWrites,
   forgetUnitWrite,
 } from './records/project-writes.ts';
@@ -51,6 +52,8 @@ export function projectRegistry(
       revisionOf(
         await writes.ofUnits([activateRevisionWrite(keys, change)], claim, change.passesHold),
       ),
+    expire: async (...call) =>
+      revisionOf(await writes.plain([expireRevisionsWrite(keys, ...call)])),
     limits: async (options) => {
       if (view.isLoaded() && !options?.isFresh)
         return allProjectLimits((await view.open()).snapshot());

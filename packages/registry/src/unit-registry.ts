@@ -110,7 +110,11 @@ export class EtcdUnitRegistry implements UnitRegistry {
       (await this.#write(changes)).map(toResult);
     this.restores = createRestoreRegistry(options, this.#hold, { one, plain });
     this.projects = projectRegistry(options, { plain, ofUnits: this.#changeUnits.bind(this) });
-    this.bundles = new EtcdBundleRegistry({ keys, read: this.#readTrusted.bind(this), write: one });
+    this.bundles = new EtcdBundleRegistry({
+      ...options,
+      read: this.#readTrusted.bind(this),
+      write: one,
+    });
     this.history = options.history;
     this.dataOperations = {
       hasMachineData: async (machine) =>

@@ -74,7 +74,7 @@ function contentOf(change: RecordChange, transaction: EventTxnContext): EventCon
     case 'project':
       return rolloutEndEvent(change);
     case 'revision':
-      return projectRevisionEvent(change);
+      return projectRevisionEvent(change, transaction);
     case 'updates':
       return osUpdateGroupEvent(change);
     case 'packages':

@@ -1,10 +1,15 @@
 import { isRolledOut } from '@muster/core';
+import type { ProjectRevision } from '@muster/core';
 import type { EventContent } from '@muster/protocol';
 import type { RecordChangeOf } from './event-parts.ts';
+import type { EventTxnContext } from './unit-events.ts';
 
-/** Returns the event for a new revision of a project, and null for the removal of an old one. */
-export function projectRevisionEvent({ after }: RecordChangeOf<'revision'>): EventContent | null {
-  if (after === null) return null;
+/** Returns the event for a new revision of a project, or for one that has made room on a disk. */
+export function projectRevisionEvent(
+  { before, after }: RecordChangeOf<'revision'>,
+  { audit }: EventTxnContext,
+): EventContent | null {
+  if (after === null) return before && expiryEvent(before, audit);
   const { project, number, restores, subject: reason = null, units } = after;
   const { by, commit, at: time = null } = after.origin;
   const from = commit === undefined ? '' : ` from ${commit}`;
@@ -15,6 +20,17 @@ export function projectRevisionEvent({ after }: RecordChangeOf<'revision'>): Eve
       : `${by} has applied revision ${number} of project ${project}${what}`;
   const details = { project, number, ...(commit === undefined ? {} : { commit }) };
   return { type: 'rollout-begun', time, by, reason, text, details };
+}
+
+function expiryEvent(
+  { project, number }: ProjectRevision,
+  audit: EventTxnContext['audit'],
+): EventContent | null {
+  const entry = audit.find((each) => each.type === 'expired');
+  if (entry === undefined) return null;
+  const { by, at: time = null } = entry.origin;
+  const text = `revision ${number} of project ${project} has expired, to free disk space`;
+  return { type: 'revision-expired', time, by, text, details: { project, number } };
 }
 
 /** Returns an event if a rollout is complete or the project is gone, and otherwise null. */

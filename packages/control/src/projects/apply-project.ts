@@ -1,16 +1,13 @@
 import {
   fallbackOnError,
-  isComposeSecret,
   machinesTooOldFor,
   messageOf,
   realTimer,
-  unitFactsIn,
   unitsWithBackup,
   withTimeout,
 } from '@muster/core';
 import type {
   ClusterSnapshot,
-  Credential,
   Origin,
   PlacementExplainer,
   ProjectRevision,
@@ -19,7 +16,7 @@ import type {
   UnitRegistry,
 } from '@muster/core';
 import { previewPoolOf, withPreviewLimits } from '@muster/core/confinement';
-import { mayHaveBundles } from '@muster/core/files';
+import { bundlesNamedIn, mayHaveBundles } from '@muster/core/files';
 import {
   isRestorePending,
   previewRestoreAcceptance,
@@ -35,7 +32,6 @@ import type { ProjectByteBudget } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
 import { retryOnConflict, viewCatchUpTimeoutMs } from '../common/retry.ts';
 import { syncBackupSecrets } from '../credentials/backup-secrets.ts';
-import { unitsByCredential } from '../credentials/credential-uses.ts';
 import { storePoolVariables } from '../credentials/preview-variables.ts';
 import { protectBundlesFromGc } from '../files/check-texts.ts';
 import { assetMergeKey } from '../files/merge-assets.ts';
@@ -48,6 +44,7 @@ import { destroyUnits } from '../units/destroy-units.ts';
 import { appliedBundlesReplacedBy } from './applied-bundles.ts';
 import { draftRevision } from './draft.ts';
 import type { RevisionDraft } from './draft.ts';
+import { expiredComposeSecrets } from './expired-secrets.ts';
 import { withImpliedWarnings } from './implied-warnings.ts';
 import { withLeftDataWarnings } from './left-data-warnings.ts';
 import { neededBySecretRefusals } from './needed-units.ts';
@@ -241,7 +238,9 @@ export async function applyProject(
     asked = { ...request, base: project.revision };
     if (revision === null) return null;
     await destroyDuringHold(writer, draft);
-    // The revision is stored, so a secret that stays behind must not fail the apply.
+    // The revision is stored, so a hold or a secret that stays behind must not fail the apply.
+    const digests = [...draft.wanted.files.values()].flatMap(bundlesNamedIn);
+    await units.bundles.release(digests).catch(() => null);
     for (const each of expired)
       await units.credentials.remove(each.name, each.modRevision).catch(() => null);
     return { revision, project: name, number, hasChanges: next.isNeeded };
@@ -407,34 +406,4 @@ async function destroyDuringHold(
   );
   // If the restore was accepted meanwhile, the leader destroys the units for the stored revision.
   await destroyUnits(units, names, origin).catch(fallbackOnError(RestoreHeldError, null));
-}
-
-/**
- * Returns the secrets of Compose services that no unit uses, and to which no undo can return.
- * @param expired - the revisions that the draft removes from the history
- */
-function expiredComposeSecrets(
-  { snapshot, project, wanted }: RevisionDraft,
-  expired: readonly number[],
-): Credential[] {
-  if (![...snapshot.credentials.keys()].some(isComposeSecret)) return [];
-  const revisions = [...(snapshot.projectRevisions.get(project.name)?.values() ?? [])];
-  const unused = new Set(revisions.flatMap((each) => secretsOf(snapshot, each)));
-  const kept = revisions.filter(({ number }) => !expired.includes(number));
-  const needed = [
-    ...kept.flatMap((each) => secretsOf(snapshot, each)),
-    ...secretsOf(wanted, wanted),
-  ];
-  for (const name of [...needed, ...unitsByCredential(snapshot).keys()]) unused.delete(name);
-  return [...unused].flatMap((name) => snapshot.credentials.get(name) ?? []);
-}
-
-function secretsOf(
-  files: Pick<ClusterSnapshot, 'files'>,
-  { units }: { readonly units: ReadonlyMap<string, { readonly hash: string }> },
-): string[] {
-  return [...units]
-    .flatMap(([unit, { hash }]) => unitFactsIn(files, unit, hash).credentials)
-    .map(({ name }) => name)
-    .filter(isComposeSecret);
 }

@@ -1,4 +1,5 @@
 import {
+  currentProjectRevision,
   hashUnitFile,
   optionValues,
   serializeUnitFile,
@@ -42,6 +43,8 @@ interface Basis {
   readonly assetWarnings: Map<string, string>;
 }
 
+type History = Pick<Basis, 'snapshot' | 'project' | 'family'>;
+
 /**
  * Gives each unit with `Assets=` the bundles that include the assets of its earlier versions. Pure.
  * @param merged - the bundles that were built. A source whose bundle is not among them stays as it
@@ -67,6 +70,22 @@ export function withKeptAssets(
     files.set(content.hash, content.text);
   }
   return { ...wanted, units, files, ...found };
+}
+
+/** Returns the bundles of earlier versions that the next version of a project takes assets from. */
+export function bundlesForNextAssets(snapshot: ClusterSnapshot, project: Project): Digest[] {
+  const units = currentProjectRevision(snapshot, project)?.units.keys() ?? [];
+  return [...new Set([...units].map(templateOrName))].flatMap((family) => {
+    const basis = { snapshot, project, family };
+    const files = filesOf(snapshot, hashesInRevision(basis, project.revision)).map(withOwnBundles);
+    return files.flatMap((file) =>
+      (sourcesWithDigests(file) ?? []).flatMap((source) =>
+        assetPathsOf(file)
+          .flatMap((path) => earlierVersions(basis, file, { ...source, digest: '' }, path))
+          .map(({ digest }) => digest),
+      ),
+    );
+  });
 }
 
 function contentFor(basis: Basis, given: { hash: string; text: string }): typeof given {
@@ -139,7 +158,7 @@ function mergedBundle(
  * completed may have served too, so it is included, but it displaces no completed one.
  */
 function earlierVersions(
-  basis: Basis,
+  basis: History,
   next: UnitFile,
   source: SourceWithDigest,
   path: string,
@@ -167,7 +186,7 @@ function dropsAccessRule(earlier: UnitFile, next: UnitFile): boolean {
   return ['RouteAuth', 'RouteAllow'].some((name) => has(earlier, name) && !has(next, name));
 }
 
-function hashesInRevision({ snapshot, project, family }: Basis, number: number): string[] {
+function hashesInRevision({ snapshot, project, family }: History, number: number): string[] {
   const units = snapshot.projectRevisions.get(project.name)?.get(number)?.units ?? [];
   return [...units].flatMap(([name, { hash }]) => (templateOrName(name) === family ? hash : []));
 }

@@ -33,6 +33,13 @@ export type RemovalAuditEntry =
       readonly program: string | null;
       readonly origin: Origin;
     }
+  | {
+      /** A revision was removed to free disk space. */
+      readonly type: 'expired';
+      readonly project: string;
+      readonly number: number;
+      readonly origin: Origin;
+    }
   | { readonly type: 'destroyed'; readonly unit: string; readonly origin: Origin }
   | {
       readonly type: 'withdrawn';

@@ -2,7 +2,7 @@ import type { LimitsByProject, StoredLimits } from '../model/limits.ts';
 import type { Project, ProjectRevision } from '../model/project.ts';
 import type { RouteClaimWrite } from '../model/route.ts';
 import type { SyncAttempt } from '../model/sync-attempt.ts';
-import type { Revision } from '../model/unit.ts';
+import type { Origin, Revision } from '../model/unit.ts';
 
 /** A write that points a project to a new revision. */
 export interface ProjectRevisionSwitch {
@@ -42,6 +42,11 @@ export interface ProjectRegistry {
    * @throws {InvalidInputError} when the list of units does not fit into a transaction
    */
   switchTo(change: ProjectRevisionSwitch, claim?: RouteClaimWrite): Promise<Revision | null>;
+  /**
+   * Deletes old revisions ahead of their time. Returns the revision of the transaction, or null if
+   * the project has changed.
+   */
+  expire(project: Project, numbers: readonly number[], origin: Origin): Promise<Revision | null>;
   /** Returns all projects' limits, from the cached cluster view if there is one, unless `isFresh`. */
   limits(options?: { readonly isFresh: boolean }): Promise<LimitsByProject>;
   /** Removes the pins and the `Once=yes` runs of these units, except of those that still exist. */

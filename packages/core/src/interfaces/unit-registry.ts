@@ -247,7 +247,7 @@ export interface AlertSettingsRegistry {
 /** The API's access to the records of bundles. */
 export interface BundleRegistry {
   /**
-   * Creates or updates the record of a bundle, and returns it. An existing record keeps its latest
+   * Creates or updates the record of a bundle, and holds it. An existing record keeps its latest
    * `downloads` and its `isSafe`.
    * @throws {ConflictError} if others keep changing it
    */
@@ -260,11 +260,19 @@ export interface BundleRegistry {
   markSafe(bundle: Bundle): Promise<Revision | null>;
   /**
    * Stores unit files ahead of the units or the revision that will use them. The same transaction
-   * compares and rewrites the records of their bundles, so it cannot race with a bundle's removal.
+   * compares and holds the records of their bundles, so it cannot race with a bundle's removal.
    * Files that stay unused are deleted after 10 minutes.
    * @param files - the normalised texts, by hash
    * @returns the bundles that are missing or not safe; no file that names one of them was stored
    * @throws {ConflictError} if others keep changing the records
    */
   storeTexts(files: ReadonlyMap<string, string>): Promise<readonly Digest[]>;
+  /** Ends the hold of `note` or `storeTexts`, when a revision names the bundles or a build is over. */
+  release(digests: readonly Digest[]): Promise<void>;
+  /**
+   * Removes unit files, and then the records of the bundles that only they have named. It stops if
+   * one of the files has been stored again, and skips the records that have changed.
+   * @param files - the mod revisions, by hash
+   */
+  remove(files: ReadonlyMap<string, Revision>, bundles: readonly Bundle[]): Promise<void>;
 }

@@ -26,6 +26,13 @@ export interface Bundle extends BundleSize {
    * the key of the build that made it. A build also adds hashes of its machine and OS release.
    */
   readonly downloads: readonly string[];
+  /**
+   * When an upload or an apply that has not ended yet last needed the bundle, in ms since the epoch.
+   * For an hour from then, a full disk does not remove it, although no revision may name it.
+   */
+  readonly heldAt?: number | undefined;
+  /** The project whose deployer has uploaded the bundle. Only its revisions expire to make room. */
+  readonly deployerOf?: string | undefined;
   readonly modRevision: Revision;
 }
 

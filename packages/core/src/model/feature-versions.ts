@@ -72,6 +72,7 @@ const firstVersions = {
   attempts: 24,
   logReaders: 24,
   deployMessages: 24,
+  bundleHolds: 24,
 } as const;
 
 export type VersionedFeature = keyof typeof firstVersions;

@@ -69,6 +69,7 @@ export const eventTypes = [
   'rollout-begun',
   'rollout-done',
   'project-destroyed',
+  'revision-expired',
   'credential-set',
   'credential-removed',
   'home-changed',
@@ -167,7 +168,7 @@ type EventDetails =
   | ChangeOf<'policy-changed' | 'firewall-changed' | 'encryption-changed', SettingValues>
   | ChangeOf<Extract<EventType, `rebalance-${string}`>, RebalanceFacts>
   | EventOf<
-      'rollout-begun' | 'rollout-done' | 'project-destroyed',
+      'rollout-begun' | 'rollout-done' | 'project-destroyed' | 'revision-expired',
       { project: string; number: number; commit?: string }
     >
   | EventOf<'credential-set' | 'credential-removed', { name: string; restartsUnits: boolean }>

@@ -20,6 +20,7 @@ test('a text is not stored if its bundle is removed between the read and the wri
   await cluster.units.bundles.note(bundle);
   const store = cluster.store.connect('test');
   const registry = new EtcdBundleRegistry({
+    clock: { now: () => 0 },
     keys,
     read: async (wanted) => {
       const { gets } = await store.txn({ success: wanted.map((key) => get(singleKeyRange(key))) });

@@ -1,8 +1,8 @@
 import { ConflictError } from '@muster/core';
-import type { Revision, UnitWriteResult } from '@muster/core';
+import type { Clock, Revision, UnitWriteResult } from '@muster/core';
 import { bundlesNamedIn } from '@muster/core/files';
 import type { Digest, Bundle, BundleRegistry } from '@muster/core/files';
-import { etcdTxnLimits, recordWrite } from '../records/conditional-writes.ts';
+import { etcdTxnLimits, recordWrite, removalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
 import type { EtcdKeyBuilder } from '../records/keys.ts';
 import { encodeBundle, parseBundle } from '../records/bundle-codec.ts';
@@ -13,6 +13,7 @@ import { recordOrNull } from '../records/kind.ts';
 
 interface Options {
   readonly keys: EtcdKeyBuilder;
+  readonly clock: Pick<Clock, 'now'>;
   readonly read: (keys: readonly string[]) => Promise<ReadonlyMap<string, StoredKey>>;
   readonly write: (change: ConditionalWrite) => Promise<UnitWriteResult>;
 }
@@ -26,6 +27,8 @@ interface Text {
 const maxDownloads = 32;
 /** Each conflict means that another writer has succeeded, so this allows 50 concurrent writers. */
 const maxAttempts = 50;
+/** A younger hold is not renewed, so that the instances of one template do not conflict. */
+const renewHoldMs = 60_000;
 
 export class EtcdBundleRegistry implements BundleRegistry {
   readonly #options: Options;
@@ -42,7 +45,8 @@ export class EtcdBundleRegistry implements BundleRegistry {
       const before = bundleIn(bundle.digest, stored);
       const earlier = before?.downloads.filter((each) => !bundle.downloads.includes(each)) ?? [];
       const downloads = [...new Set([...earlier, ...bundle.downloads])].slice(-maxDownloads);
-      const merged = { ...bundle, isSafe: bundle.isSafe || before?.isSafe === true, downloads };
+      const isSafe = bundle.isSafe || before?.isSafe === true;
+      const merged = { ...bundle, isSafe, downloads, heldAt: this.#now() };
       const result = await write(recordWrite(key, stored?.modRevision ?? 0, merged, encodeBundle));
       if (result.type === 'written') return { ...merged, modRevision: result.revision };
     }
@@ -66,6 +70,30 @@ export class EtcdBundleRegistry implements BundleRegistry {
     return [...new Set(missing)];
   }
 
+  async release(digests: readonly Digest[]): Promise<void> {
+    const { keys, read, write } = this.#options;
+    const found = await read(digests.map((digest) => keys.tree(digest)));
+    for (const digest of new Set(digests)) {
+      const bundle = bundleIn(digest, found.get(keys.tree(digest)));
+      if (bundle?.heldAt === undefined) continue;
+      const released = { ...bundle, heldAt: undefined };
+      await write(recordWrite(keys.tree(digest), bundle.modRevision, released, encodeBundle));
+    }
+  }
+
+  async remove(files: ReadonlyMap<string, Revision>, bundles: readonly Bundle[]): Promise<void> {
+    const { keys, write } = this.#options;
+    for (const [hash, revision] of files) {
+      if ((await write(removalWrite(keys.file(hash), revision))).type !== 'written') return;
+    }
+    for (const { digest, modRevision } of bundles)
+      await write(removalWrite(keys.tree(digest), modRevision));
+  }
+
+  #now(): number {
+    return Math.round(this.#options.clock.now());
+  }
+
   async #store(texts: readonly Text[]): Promise<readonly Digest[]> {
     const { keys, read, write } = this.#options;
     const digests = [...new Set(texts.flatMap((each) => each.digests))];
@@ -77,10 +105,11 @@ export class EtcdBundleRegistry implements BundleRegistry {
       );
       const safe = new Set(bundles.filter(({ isSafe }) => isSafe).map(({ digest }) => digest));
       if (safe.size < digests.length) return digests.filter((digest) => !safe.has(digest));
-      // A stored unit file already protects its bundles from removal. Only new files rewrite the
-      // bundle records, so that the instances of one template do not conflict.
       const fresh = new Set(texts.flatMap((each) => (found.has(each.key) ? [] : each.digests)));
-      const held = bundles.filter(({ digest }) => fresh.has(digest));
+      const now = this.#now();
+      const held = bundles
+        .filter(({ digest, heldAt = -Infinity }) => fresh.has(digest) || now - heldAt > renewHoldMs)
+        .map((bundle) => ({ ...bundle, heldAt: now }));
       const nonce = newNonce();
       const { type } = await write({
         expect: new Map(bundles.map((bundle) => [keys.tree(bundle.digest), bundle.modRevision])),

@@ -13,7 +13,11 @@ export function encodeAudit(entries: readonly RemovalAuditEntry[]): string {
   const runs = entries
     .filter((entry) => entry.type === 'run')
     .map(({ id, unit, machine, program, origin }) => ({ id, unit, machine, program, ...origin }));
-  return JSON.stringify({ destroyed, withdrawn, ...(runs.length > 0 ? { runs } : {}) });
+  const expired = entries
+    .filter((entry) => entry.type === 'expired')
+    .map(({ project, number, origin }) => ({ project, number, ...origin }));
+  const rare = { ...(runs.length > 0 && { runs }), ...(expired.length > 0 && { expired }) };
+  return JSON.stringify({ destroyed, withdrawn, ...rare });
 }
 
 export function parseAudit(stored: StoredKey): ParseResult<readonly RemovalAuditEntry[]> {
@@ -27,6 +31,12 @@ export function parseAudit(stored: StoredKey): ParseResult<readonly RemovalAudit
       unit: entry.text('unit'),
       machine: entry.text('machine'),
       program: entry.textOrNull('program'),
+      origin: readOrigin(entry),
+    })),
+    ...(f.has('expired') ? f.objects('expired') : []).map((entry): RemovalAuditEntry => ({
+      type: 'expired',
+      project: entry.text('project'),
+      number: entry.count('number'),
       origin: readOrigin(entry),
     })),
     ...f.objects('withdrawn').map((entry): RemovalAuditEntry => ({

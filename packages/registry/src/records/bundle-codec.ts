@@ -9,6 +9,8 @@ export const { encode: encodeBundle, parse: parseBundle } = namedCodec<Bundle, '
   files: field.count,
   isSafe: field.flag,
   downloads: field.texts,
+  heldAt: field.optional(field.count),
+  deployerOf: field.optional(field.text),
 });
 
 export const { encode: encodeBundleReplicas, parse: parseBundleReplicas } =

@@ -1,5 +1,5 @@
 import { InvalidInputError } from '@muster/core';
-import type { Project, ProjectRevisionSwitch, RolloutWrite } from '@muster/core';
+import type { Origin, Project, ProjectRevisionSwitch, RolloutWrite } from '@muster/core';
 import type { ProjectLimitsWrite } from '@muster/core/confinement';
 import { newNonce } from '../store/nonce.ts';
 import { put, remove } from '../store/store.ts';
@@ -50,6 +50,22 @@ export function activateRevisionWrite(
       ...expired.map((number) => remove(keys.revision(project.name, number))),
     ],
     nonce,
+  };
+}
+
+/** The project's record is rewritten, so that an undo to one of these revisions has a conflict. */
+export function expireRevisionsWrite(
+  keys: EtcdKeyBuilder,
+  project: Project,
+  numbers: readonly number[],
+  origin: Origin,
+): ConditionalWrite {
+  const done = project.done.filter((number) => !numbers.includes(number));
+  const write = projectChange(keys, { ...project, done });
+  return {
+    ...write,
+    ops: [...write.ops, ...numbers.map((number) => remove(keys.revision(project.name, number)))],
+    audit: numbers.map((number) => ({ type: 'expired', project: project.name, number, origin })),
   };
 }
 

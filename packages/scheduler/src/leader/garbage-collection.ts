@@ -1,6 +1,7 @@
 import { compactionRemedy } from '@muster/core';
 import type { ClockAndLog, ClusterSnapshot, Revision } from '@muster/core';
-import { isRestorePending, keptCopies } from '@muster/core/recovery';
+import { usedUnitFiles } from '@muster/core/files';
+import { isRestorePending } from '@muster/core/recovery';
 import { UnusedBundleTracker } from '../files/unused-bundles.ts';
 import type { TermContext } from './scheduler-options.ts';
 
@@ -27,19 +28,7 @@ export function unusedUnitFiles(
   before: ReadonlyMap<string, Unused>,
   now: number,
 ): Map<string, Unused> {
-  const used = new Set<string>();
-  for (const { hash } of snapshot.units.values()) used.add(hash);
-  for (const { hash } of snapshot.placements.values()) if (hash !== undefined) used.add(hash);
-  for (const byMachine of snapshot.assignments.values()) {
-    for (const assignment of byMachine.values()) used.add(assignment.hash);
-  }
-  for (const { hash } of keptCopies(snapshot)) used.add(hash);
-  for (const { lastHealthy } of snapshot.changes.values())
-    for (const hash of lastHealthy.values()) used.add(hash);
-  for (const revisions of snapshot.projectRevisions.values()) {
-    for (const { units } of revisions.values())
-      for (const { hash } of units.values()) used.add(hash);
-  }
+  const used = usedUnitFiles(snapshot);
   const unused = new Map<string, Unused>();
   for (const [hash, revision] of snapshot.fileRevisions) {
     if (used.has(hash)) continue;
