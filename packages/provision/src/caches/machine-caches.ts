@@ -4,7 +4,8 @@ import { actOnFolder, findCacheFolders } from './cache-folders.ts';
 import type { CacheFolder, CacheRoots } from './cache-folders.ts';
 
 export interface MachineCache extends Omit<CacheFolder, 'usedAt'> {
-  readonly bytes: number;
+  /** Null if it could not be measured. */
+  readonly bytes: number | null;
   readonly isInUse: boolean;
 }
 
@@ -34,6 +35,7 @@ export class MachineCaches {
         caches.push({ kind, project, path, bytes, isInUse: state === 'in-use' });
       } catch (err) {
         this.#options.log.warn({ err, path }, 'cannot measure a cache');
+        caches.push({ kind, project, path, bytes: null, isInUse: false });
       }
     }
     return caches;

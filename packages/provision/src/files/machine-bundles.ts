@@ -57,6 +57,11 @@ export class LocalBundleManager implements BundleProvider {
     for (const end of ends) end();
   }
 
+  /** Removes the bundles that nothing needs now, without the usual grace period. */
+  removeUnneeded(): Promise<void> {
+    return this.#janitor.makeRoom();
+  }
+
   pathOf(digest: Digest): string {
     return this.#parts.store.pathOf(digest);
   }
