@@ -137,6 +137,10 @@ test('mistakes in build: are reported with their lines, and no value is quoted',
   expect(out).not.toContain('secret');
 });
 
+test('without a terminal, the apply of a new project asks for --yes before it builds', async () => {
+  expect((await run('apply shop/units')).err).toContain('say --yes if you mean it');
+});
+
 test('start does not ship unbuilt sources', async () => {
   expect(await run('start shop/units')).toMatchObject({
     status: 2,

@@ -1,3 +1,5 @@
+import { xFilesSectionName } from '@muster/core/files';
+import type { ProjectPlanBody } from '@muster/protocol';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { runInterruptibly } from '@muster/cli-base/progress/until-interrupted';
 import { applyProject } from './apply-project.ts';
@@ -20,7 +22,15 @@ export async function applyDirectories(
 ): Promise<void> {
   const read = (mayBuild: boolean, mayDownload = mayBuild) =>
     readDesiredProject(context, paths, { ...options, mayBuild, mayDownload });
-  let planned = await read(options.plan === undefined);
+  const isApproved = options.plan !== undefined;
+  const cannotConfirm = !isApproved && options.yes !== true && !context.terminal.canPrompt;
+  let planned = await read(!isApproved && !cannotConfirm, !isApproved);
+  if (cannotConfirm && planned.unbuilt?.size) {
+    const { changes } = await planOf(context, planned);
+    // This prints the plan, and fails for the lack of --yes.
+    if (changesWhateverIsBuilt(changes)) return applyProject(context, planned, options);
+    planned = await read(true);
+  }
   // The approved plan may be a reader's, which has the real digests of all downloads.
   if (planned.toDownload?.size && (await acceptedBase(context, planned, options.plan)) === null)
     planned = await read(false, true);
@@ -55,12 +65,30 @@ async function buildAndApply(
 
 /** Returns the project's revision, or null if `applyProject` would refuse the plan, and say why. */
 async function acceptedBase(
-  { connect, terminal }: CommandContext,
-  { project, request, locator }: DesiredProject,
+  context: CommandContext,
+  planned: DesiredProject,
   approved: string | undefined,
 ): Promise<number | null> {
-  const { id, base, refusals } = await connect()
+  const { id, base, refusals } = await planOf(context, planned);
+  return refusals.length === 0 && (approved ?? id) === id ? base : null;
+}
+
+/** A build may give the files that the cluster has, and an apply without changes needs no --yes. */
+export function changesWhateverIsBuilt(
+  changes: readonly Pick<ProjectPlanBody['changes'][number], 'action' | 'options'>[],
+): boolean {
+  return changes.some(({ action, options }) =>
+    action === 'update'
+      ? options.some(({ section }) => section !== xFilesSectionName)
+      : action === 'create' || action === 'destroy',
+  );
+}
+
+function planOf(
+  { connect, terminal }: CommandContext,
+  { project, request, locator }: DesiredProject,
+): Promise<ProjectPlanBody> {
+  return connect()
     .planProject(project, request)
     .catch((error: unknown) => throwUnitErrors(terminal, locator, error));
-  return refusals.length === 0 && (approved ?? id) === id ? base : null;
 }
