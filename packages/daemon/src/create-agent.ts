@@ -16,6 +16,7 @@ import {
   createCredentialController,
   createConfinementCheck,
   MachineEnvUpdater,
+  MountPointCleaner,
   UnitHealthProber,
   openBundleMountHost,
 } from '@muster/provision';
@@ -93,9 +94,12 @@ function assembleAgent(
   const { offlineStart, keptFiles } = offline;
   const storage = openStorageProbe(log);
   const emptyStarts = { markers: new BackedUpUnitStartMarkers(), storage, openView, clock, log };
+  const host = openBundleMountHost(context);
+  const mountPoints = new MountPointCleaner({ host, stateDirectory: config.state, clock, log });
   const agent = new Agent({
     containers,
-    unitHost: openBundleMountHost(context),
+    unitHost: host,
+    mountPoints,
     dataHost: openUnitDataHost(config.agent.manager, log, writeFileAtomically),
     emptyStarts: config.agent.manager === 'system' ? emptyStarts : undefined,
     readSnapshots: (timer) => readOwnSnapshots(context, timer),
@@ -121,7 +125,7 @@ function assembleAgent(
     keptFiles,
     observer: metrics.agent,
   });
-  return { agent, systemd, outage, environment, checkpoints, retirement, prober, log };
+  return { agent, systemd, outage, environment, checkpoints, retirement, prober, mountPoints, log };
 }
 
 /** The default snapshot depends on the cluster and its latest restore, so both have to be known. */
@@ -195,6 +199,7 @@ async function runAgent(
   // A stop of musterd does not wait for these.
   void parts.containers.networks?.watch({ clock: context.clock, log }, loops.signal);
   void parts.containers.pulled?.run(loops.signal);
+  void parts.mountPoints.run(loops.signal);
   await Promise.race([work, retirement.run(signal)]);
 
   runner.hangUp();

@@ -13,6 +13,7 @@ export type {
 } from './files/bundle-parts.ts';
 export { assignedBundles, bundleDigestsInText } from './files/bundles-in-use.ts';
 export { MachineEnvUpdater } from './machine-env-file.ts';
+export { MountPointCleaner } from './mount-points.ts';
 export { createHostsFileController } from './names/hosts-controller.ts';
 export { removeNamesFromHostsFiles } from './names/write-names.ts';
 export { UnitHealthProber } from './probes/machine-prober.ts';

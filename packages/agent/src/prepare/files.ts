@@ -10,7 +10,7 @@ import {
 } from '@muster/core/files';
 import type { Digest, Manifest, BundleProvider } from '@muster/core/files';
 import { checkFileMounts } from './check-file-mounts.ts';
-import { resolveUnitBundlePaths } from './placed-unit.ts';
+import { mountDestinationsOnHost, resolveUnitBundlePaths } from './placed-unit.ts';
 import type { UnitWithLocalPaths, BundleMountOptions } from './placed-unit.ts';
 import type { PreparationAttempt, Provider } from './provider.ts';
 
@@ -32,6 +32,8 @@ export function fileBundleProvider(
         const placed = resolveUnitBundlePaths(unit, text, options);
         const manifests = await fetchAll(placed.digests, attempt, { bundles, clock });
         await checkFileMounts(placed, manifests, host);
+        const destinations = mountDestinationsOnHost(placed).map(({ path }) => path);
+        await options.mountPoints?.note(unit, destinations);
         if (needsHostsFile(placed.layout)) host?.provideHostsFile();
         // This step is repeated after an image pull. Then the text is already the generated
         // service.

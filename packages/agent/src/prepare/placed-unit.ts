@@ -35,6 +35,8 @@ export interface BundleMountOptions {
   readonly bundles?: BundleProvider | undefined;
   /** Without this, destinations are not checked, and the system's service manager is assumed. */
   readonly unitHost?: BundleMountHost | undefined;
+  /** Learns of the mount points that systemd may create, so that they can be removed later. */
+  readonly mountPoints?: { note(unit: string, paths: readonly string[]): Promise<void> };
 }
 
 /** A unit with `Files=`, with its paths resolved for this machine. */
