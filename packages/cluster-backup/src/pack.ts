@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { pipeline, Readable } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { buildSelection } from '@muster/core/files';
-import type { Manifest, FileSelection } from '@muster/core/files';
+import type { Manifest, FileSelection, GzipLevel } from '@muster/core/files';
 import { inflate } from '@muster/files';
 import { Header } from 'tar/header';
 import {
@@ -36,10 +36,11 @@ export interface BundleToPack {
 export async function* packBackup(
   contents: BackupContents,
   signal: AbortSignal,
+  level: GzipLevel = 1,
 ): AsyncGenerator<Uint8Array> {
   const tar = Readable.from(archiveOf(contents, signal), { objectMode: false });
   // The callback can ignore errors: they destroy the gzip stream, and so reach its reader.
-  yield* pipeline(tar, createGzip({ level: 1, chunkSize: 64 * 1024 }), () => undefined);
+  yield* pipeline(tar, createGzip({ level, chunkSize: 64 * 1024 }), () => undefined);
 }
 
 async function* archiveOf(

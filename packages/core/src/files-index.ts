@@ -69,6 +69,7 @@ export type {
   ServedBundles,
   BundleProvider,
   BundleMountHost,
+  GzipLevel,
 } from './interfaces/bundle-store.ts';
 export { checkFilesOption, mountLayoutProblems } from './lint/check-files.ts';
 export { isSpareBundleCopy } from './model/bundle.ts';

@@ -57,7 +57,7 @@ export function createFullBackups(
   const { state, clock, log } = parts;
   const source: BackupBundleSource = {
     provide: (digest, signal) => bundles.provide(digest, () => undefined, signal),
-    send: (digest, selection) => bundles.served.send(digest, selection),
+    send: (...call) => bundles.served.send(...call),
   };
   const onFullBackup = trackFullBackupTime(state, health, log);
   return {

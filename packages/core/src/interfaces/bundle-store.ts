@@ -43,7 +43,7 @@ export interface BundleStore {
    * @throws {NotFoundError}
    * @throws {FilesMismatchError}
    */
-  send(digest: Digest, selection: FileSelection): AsyncIterable<Uint8Array>;
+  send(digest: Digest, selection: FileSelection, level?: GzipLevel): AsyncIterable<Uint8Array>;
   /**
    * Reads every file of a bundle, as `send` does. A damaged bundle is left out of `list`, but stays
    * at its path for the units that use it. `add` repairs it in place, and so does
@@ -68,6 +68,9 @@ export interface BundleStore {
   prune(unusedMs: number): Promise<void>;
   close(): Promise<void>;
 }
+
+/** Level 0 only adds gzip's checksum, for a reader on this machine that unpacks the stream at once. */
+export type GzipLevel = 0 | 1;
 
 /** The local file system and settings that the agent needs to mount `Files=` into units. */
 export interface BundleMountHost {

@@ -15,6 +15,7 @@ import type {
   Manifest,
   ManifestEntry,
   FileSelection,
+  GzipLevel,
   BundleStore,
 } from '@muster/core/files';
 import { DiskIoThread, hasErrorCode } from '../disk/disk.ts';
@@ -137,7 +138,11 @@ class DiskBundleStore implements BundleStore {
     }
   }
 
-  async *send(digest: Digest, selection: FileSelection): AsyncIterable<Uint8Array> {
+  async *send(
+    digest: Digest,
+    selection: FileSelection,
+    level?: GzipLevel,
+  ): AsyncIterable<Uint8Array> {
     const manifest = await this.manifest(digest);
     if (manifest === null) throw notFound(digest);
     const home = this.#layout.home(digest);
@@ -150,6 +155,7 @@ class DiskBundleStore implements BundleStore {
     const files = selectedFiles(manifest, selection);
     yield* gzipChunks(
       readVerifiedFiles(this.#disk, files, (file) => pathInBundle(home, file), onCorrupt),
+      level,
     );
   }
 

@@ -1,7 +1,7 @@
 import { pipeline } from 'node:stream';
 import { createGzip } from 'node:zlib';
 import { FilesMismatchError } from '@muster/core/files';
-import type { FileEntry } from '@muster/core/files';
+import type { FileEntry, GzipLevel } from '@muster/core/files';
 import { FileHasher } from './file-hasher.ts';
 
 /** Returns the content of a file in pieces, which the caller may keep. */
@@ -24,9 +24,12 @@ export async function* gzipFileStream(
   yield* gzipChunks(contents(files, read, progress));
 }
 
-export function gzipChunks(content: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+export function gzipChunks(
+  content: AsyncIterable<Uint8Array>,
+  level: GzipLevel = 1,
+): AsyncIterable<Uint8Array> {
   // The callback can ignore errors: they destroy the gzip stream, and so reach its reader.
-  return pipeline(content, createGzip({ level: 1, chunkSize: batchBytes }), () => undefined);
+  return pipeline(content, createGzip({ level, chunkSize: batchBytes }), () => undefined);
 }
 
 export function fileMismatchError({ path }: { readonly path: string }): FilesMismatchError {

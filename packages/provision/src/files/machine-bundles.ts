@@ -3,7 +3,6 @@ import type { Unsubscribe } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
 import type {
   Digest,
-  FileSelection,
   Manifest,
   BundleProvider,
   BundleStore,
@@ -135,8 +134,8 @@ export class LocalBundleManager implements BundleProvider {
     }
   }
 
-  async *#send(digest: Digest, selection: FileSelection): AsyncGenerator<Uint8Array> {
-    for await (const chunk of this.#parts.store.send(digest, selection)) {
+  async *#send(...call: Parameters<BundleStore['send']>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of this.#parts.store.send(...call)) {
       this.#parts.observer?.transferred('sent', chunk.length);
       yield chunk;
     }
@@ -149,7 +148,7 @@ export class LocalBundleManager implements BundleProvider {
       manifest: (digest) => store.manifest(digest),
       missing: (manifest) => janitor.claim(manifest.digest, () => store.missing(manifest)),
       add: (...call) => janitor.claim(call[0].digest, () => this.#upload(...call)),
-      send: (digest, selection) => this.#send(digest, selection),
+      send: (...call) => this.#send(...call),
     };
   }
 }

@@ -21,7 +21,7 @@ const intervalMs = 3_600_000;
 const retryMs = 300_000;
 const checkMs = 30_000;
 /** A check begins no sooner than this multiple of the last one's duration, which limits the load. */
-const pauseFactor = 5;
+export const pauseFactor = 5;
 
 /** Saves a backup to this server's disk soon after an important change, and hourly after others. */
 export class AutomaticBackups {

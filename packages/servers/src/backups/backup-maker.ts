@@ -6,7 +6,7 @@ import type { BackupStreamFactory } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { messageOf, StoreUnavailableError, version } from '@muster/core';
 import type { ClockAndLog, Log, Revision } from '@muster/core';
-import type { BundleStore, Digest, Manifest } from '@muster/core/files';
+import type { BundleStore, Digest, GzipLevel, Manifest } from '@muster/core/files';
 import { diskBytesForBackup } from '@muster/core/recovery';
 import type { EtcdAdmin, MemberDataReader, MemberStatus } from '@muster/registry';
 import { etcdProgram } from '../dev-etcd/etcd-child.ts';
@@ -106,6 +106,7 @@ export function createBackupStreamer(
   parts: BackupDependencies,
   bundles: BackupBundleSource,
   onFullBackup: (savedAt: number) => Promise<void>,
+  level: GzipLevel = 1,
 ): BackupStreamFactory {
   return async function* (files, signal) {
     const origin = await openSnapshotSource(parts);
@@ -121,7 +122,8 @@ export function createBackupStreamer(
         manifest = { ...manifest, parts: ['etcd', 'files'], ...more };
         present = found.present;
       }
-      yield* packBackup({ manifest, snapshot, bundles: toPack(present, bundles, signal) }, signal);
+      const contents = { manifest, snapshot, bundles: toPack(present, bundles, signal) };
+      yield* packBackup(contents, signal, level);
       const lacksBundles = manifest.missingTrees?.some(({ units }) => units.length > 0) ?? false;
       if (files !== 'none' && !lacksBundles) await onFullBackup(manifest.savedAt);
     } finally {
@@ -145,9 +147,11 @@ export function createBackupUploader(
 ): BackupUploader {
   return async (upload, signal) => {
     const made: { fullAt?: number; error?: unknown } = {};
-    const stream = createBackupStreamer(parts, bundles, async (savedAt) => {
+    const onPacked = async (savedAt: number): Promise<void> => {
       made.fullAt = savedAt;
-    });
+    };
+    // The upload compresses the archive, in a form in which restic finds the unchanged parts.
+    const stream = createBackupStreamer(parts, bundles, onPacked, 0);
     // The upload only notices that its input breaks off, so the reason is kept here.
     const chunks = stream('available', signal)[Symbol.asyncIterator]();
     const next = () =>
@@ -251,6 +255,7 @@ async function* toPack(
   signal: AbortSignal,
 ): AsyncGenerator<BundleToPack> {
   for (const digest of digests) {
-    yield { manifest: await provide(digest, signal), send: (selection) => send(digest, selection) };
+    const manifest = await provide(digest, signal);
+    yield { manifest, send: (selection) => send(digest, selection, 0) };
   }
 }

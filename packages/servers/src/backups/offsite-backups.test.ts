@@ -18,6 +18,7 @@ let backups: OffsiteBackups;
 let version: string;
 let failingCommand: string | null;
 let calls: string[];
+let backupMs: number;
 
 /** Returns restic's command lines in a pass that begins a minute and this many hours later. */
 async function pass(hours = 0): Promise<string> {
@@ -54,7 +55,7 @@ beforeEach(async () => {
   clock = new VirtualClock();
   store = new MemoryStore();
   registry = openFakeRegistry(store, { machineId: 'a', clock });
-  [version, failingCommand] = ['1', null];
+  [version, failingCommand, backupMs] = ['1', null, 0];
   backups = new OffsiteBackups({
     clock,
     log: silentLog(),
@@ -64,6 +65,7 @@ beforeEach(async () => {
     openRestic: () => async (args) => {
       calls.push(args.join(' '));
       if (args[0] === failingCommand) throw new Error(`${failingCommand} fails`);
+      if (args[0] === 'backup' && backupMs > 0) await clock.advance(backupMs);
       return '';
     },
   });
@@ -87,6 +89,18 @@ test('a backup follows a change or six hours, and is overdue after eight', async
   expect(await problem()).toEqual([]);
   clock.setWallClock(8 * hourMs);
   expect(await problem()).toMatchObject({ why: 'No backup has finished for 8 hours.' });
+});
+
+test.each([
+  [2, 8],
+  [30, 60],
+])('a backup of %i minutes is followed by a pause of %i', async (minutes, pause) => {
+  [version, backupMs] = ['2', minutes * 60_000];
+  expect(await pass()).toContain('backup');
+  version = '3';
+  await clock.advance((pause - 2) * 60_000);
+  expect(await pass()).toBe('');
+  expect(await pass()).toContain('backup');
 });
 
 test('all parts of the data are read within a month', async () => {

@@ -4,6 +4,7 @@ import type { ClockAndLog, ClusterSnapshot, UnitRegistry } from '@muster/core';
 import { backupPauseOf, clusterBackupIntervalMs } from '@muster/core/recovery';
 import type { BackupStorage, ResticVariables } from '@muster/core/recovery';
 import type { EtcdAdmin } from '@muster/registry';
+import { pauseFactor } from './automatic-backups.ts';
 import type { BackupUploader } from './backup-maker.ts';
 import { clusterBackupFile } from './claim-storage.ts';
 import type { Restic } from './restic.ts';
@@ -62,10 +63,12 @@ export class OffsiteBackups {
     );
     const version = await this.#versionOf(snapshot);
     const restic = this.#options.openRestic(secrets.variables, signal);
+    const beganAt = clock.monotonic();
     const outcome = await this.#attempt(restic, { snapshot, storage, version }, signal);
+    const restMs = (clock.monotonic() - beganAt) * (pauseFactor - 1);
     // The pause doubles with each failure.
     const failingMs = outcome.failure === undefined ? 0 : clock.now() - outcome.failure.since;
-    this.#checkAt = clock.monotonic() + Math.min(Math.max(failingMs, minuteMs), hourMs);
+    this.#checkAt = clock.monotonic() + Math.min(Math.max(failingMs, restMs, minuteMs), hourMs);
     await this.#record(storage, outcome);
   }
 

@@ -3,9 +3,10 @@
 # Arguments: a mode, which restic.ts describes, and the arguments of restic.
 set -euo pipefail
 
-# With --rsyncable, restic stores the unchanged parts of an archive only once. restic would take a
-# truncated input for a whole one, so it is killed before it sees the end of such an input.
-recompress() {
+# With --rsyncable, restic stores the unchanged parts of an archive only once. The input is gzip of
+# level 0: it is not compressed, but its end shows that it is whole. restic would take a truncated
+# input for a whole one, so it is killed before it sees the end of such an input.
+compress() {
   trap : TERM
   gzip -d | gzip -1 --rsyncable || kill -KILL -- "-$PPID"
 }
@@ -26,7 +27,7 @@ use_sftp_key "$RESTIC_CACHE_DIR"
 
 case $1 in
   plain) exec restic "${@:2}" ;;
-  archive) recompress | restic "${@:2}" ;;
+  archive) compress | restic "${@:2}" ;;
   manifest) print_manifest "${@:2}" ;;
   *) exit 2 ;;
 esac
