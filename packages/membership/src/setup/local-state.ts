@@ -17,6 +17,7 @@ const clusterFiles = [
   'kept.json',
   'ports.json',
   'images.json',
+  'mount-points.json',
   'image-checks',
   'up.json',
   'isolation.json',
