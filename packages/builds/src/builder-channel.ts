@@ -5,7 +5,7 @@ import { CommandFailedError, escapeControls } from '@muster/core';
 import type { ExecOutput } from '@muster/core';
 
 /** The requests that builder.sh knows. */
-type BuilderStep = 'prepare' | 'build' | 'list' | 'send' | 'clean';
+type BuilderStep = 'prepare' | 'build' | 'list' | 'make-room' | 'send' | 'clean';
 
 /** The run has ended although a reply was due. Its result says why. */
 class BuilderEndedError extends Error {
@@ -26,6 +26,7 @@ export class BuilderChannel {
   #unread: Buffer = Buffer.alloc(0);
   /** The bytes of the last `data` reply that have not been read. */
   #dataLeft = 0;
+  hasReplied = false;
 
   /** @param log - gets each line that the build prints */
   constructor(run: Pick<RemoteRun, 'write' | 'endInput' | 'output'>, log: (line: string) => void) {
@@ -47,6 +48,7 @@ export class BuilderChannel {
       .toString()
       .trimEnd()
       .split(' ');
+    this.hasReplied = true;
     if (reply[0] === 'data') this.#dataLeft = parseDataSize(reply[1]);
     return reply;
   }

@@ -11,8 +11,9 @@
 #   prepare               replies `done`, or `no-memory AVAILABLE` if the limit is more than that
 #   build COMMAND ARG...  replies `done`, or why not
 #   list OUTPUT           sends the entries of an output, an empty word, and its files' checksums
+#   make-room BYTES       removes the cache if less is free, and replies `done`
 #   send OUTPUT FILE...   sends the contents of these files
-#   clean                 removes everything, and replies `done`, or `empty` if nothing was built here
+#   clean                 removes everything, and replies `done`
 set -euo pipefail
 
 export PATH=/usr/local/bin:/usr/bin:/bin
@@ -37,15 +38,14 @@ remove() {
   rm -rf -- "$@"
 }
 
-clean() {
-  remove "$work" "$top/tmp" "$top/reply" "$top/cache" "$top/home" "$top/os-release"
+# os-release goes first, so that the next build finishes an interrupted removal.
+remove_cache() {
+  remove "$top/os-release" "$top/cache" "$top/home" "$top/tmp"
 }
 
-clean_and_reply() {
-  local reply=empty
-  if [[ -d $work ]]; then reply='done'; fi
-  clean
-  echo "$reply"
+clean() {
+  remove_cache
+  remove "$work" "$top/reply"
 }
 
 # The cache may hold programs that were compiled for the libraries of another release.
@@ -57,10 +57,20 @@ clean_after_new_release() {
   echo "$release" >"$top/os-release"
 }
 
+# Argument: the bytes that have to be free, if not the reserve.
 has_disk_space() {
   local blocks size
   read -r blocks size < <(stat --file-system --format='%a %S' "$top")
-  ((blocks * size >= disk_reserve))
+  ((blocks * size >= ${1:-$disk_reserve}))
+}
+
+# musterd removes no cache while its lock is held, so the build has to give up its own.
+make_room() {
+  if ! has_disk_space "$1"; then
+    echo 'The disk is short of space, so the cache of this build is removed.' >&2
+    remove_cache
+  fi
+  echo 'done'
 }
 
 available_memory() {
@@ -116,6 +126,7 @@ prepare() {
 
 build() {
   local status=0
+  has_disk_space || clean
   if has_disk_space; then
     clean_after_new_release
     copy_sources
@@ -175,6 +186,7 @@ list() {
 }
 
 lock
+trap 'remove "$work" "$top/tmp" "$top/reply" || true' EXIT
 while read -r step bytes; do
   # mapfile would read a pipe byte by byte, which is slow for thousands of names. /dev/shm is the
   # sandbox's own, and works with a full disk.
@@ -185,8 +197,12 @@ while read -r step bytes; do
     prepare) prepare ;;
     build) build "${words[@]}" ;;
     list) list "${words[0]}" ;;
+    make-room) make_room "${words[0]}" ;;
     send) reply_with print_contents "$work/${words[0]:-.}" "${words[@]:1}" ;;
-    clean) clean_and_reply ;;
+    clean)
+      clean
+      echo 'done'
+      ;;
     *) exit 2 ;;
   esac
 done

@@ -1,5 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { CommandFailedError, escapeControls, formatBytes, formatTimeSpan } from '@muster/core';
+import {
+  CommandFailedError,
+  escapeControls,
+  formatBytes,
+  formatTimeSpan,
+  succeeds,
+} from '@muster/core';
 import { buildCacheDirectoryOf } from '@muster/core/confinement';
 import { bundleLimits } from '@muster/core/files';
 import type { Digest, FileEntry, Manifest } from '@muster/core/files';
@@ -18,7 +24,7 @@ import { buildElsewhereAdvice, chooseBuildMachine, usableMemory } from './choose
 import { imageCommand, usesVariable } from './image-command.ts';
 import { keyAndMarks } from './output-marks.ts';
 import { readOutputManifest } from './read-output.ts';
-import { withBuilder } from './run-builder.ts';
+import { UnfitMachineError, withBuilder } from './run-builder.ts';
 import type { BuilderContext, BuilderHost, BuilderSpec } from './run-builder.ts';
 
 /** A bundle whose files have yet to be read. */
@@ -50,7 +56,7 @@ export interface BuildContext extends BuilderContext {
 export const imagesOnlyForAdmins =
   'a deployer cannot build an image, because podman builds it as root: have an admin deploy this project, or use "build:", which runs in a sandbox';
 
-/** The number of tries to find a machine whose memory is really free. */
+/** The number of tries to find a machine that really has the memory and the disk space. */
 const maxAttempts = 8;
 /** The manifests of all outputs are in memory at once. */
 const maxManifestsBytes = 2 * bundleLimits.manifestBytes;
@@ -72,27 +78,39 @@ export async function runBuild(context: BuildContext, job: BuildJob): Promise<Bu
   const needs = { project, architecture, memoryBytes, limits, image };
   const hiddenVariables = variables.fingerprint === null ? null : variables.hidden;
   const measured = new Map<string, number>();
+  const choose = () => chooseBuildMachine(machines, needs, measured);
 
-  for (let attempt = 1; attempt <= maxAttempts; attempt += 1) {
-    const place = chooseBuildMachine(machines, needs, measured);
+  let place = choose();
+  for (let attempt = 1; ; attempt += 1) {
     const spec = { ...place, project, timeoutMs, files, hiddenVariables, limits, image };
-    const result = await buildOn(context, job, spec);
-    if (typeof result !== 'number') {
+    const result = await buildOn(context, job, spec).catch((error: unknown) => {
+      if (error instanceof UnfitMachineError) return error;
+      throw error;
+    });
+    if (Array.isArray(result)) {
       const warning = image ? null : otherSystemWarning(place.machine, allowed);
       if (warning !== null) context.reporter.print(escapeControls(warning));
       return result;
     }
-    measured.set(place.machine.id, usableMemory(result));
+
+    const isShortOfMemory = typeof result === 'number';
+    measured.set(place.machine.id, isShortOfMemory ? usableMemory(result) : 0);
+    if (!isShortOfMemory) {
+      if (attempt === maxAttempts || !succeeds(choose)) throw result;
+      context.reporter.print(`warning: ${result.message}. The next machine is tried.`);
+    } else if (attempt === maxAttempts) {
+      throw new CommandFailedError(
+        `no machine has enough free memory for the build: ${buildElsewhereAdvice(job)}`,
+      );
+    }
+    place = choose();
   }
-  throw new CommandFailedError(
-    `no machine has enough free memory for the build: ${buildElsewhereAdvice(job)}`,
-  );
 }
 
 /** Returns the outputs if another build has stored them all since the caller has looked. */
 async function findStoredOutputs(
   { host, project, reporter }: BuildContext,
-  { outputs, rebuild, unusableDigests, image }: BuildJob,
+  { outputs, rebuild, unusableDigests }: BuildJob,
 ): Promise<BuiltOutput[] | null> {
   if (rebuild) return null;
   const bundles = (await host.storedBundles()).filter(
@@ -104,7 +122,7 @@ async function findStoredOutputs(
   const machines = await host.machines();
   const found = outputs.flatMap(({ key }) => {
     for (const machine of machines) {
-      const downloads = keyAndMarks(key, project, machine, image !== undefined);
+      const downloads = keyAndMarks(key, project, machine);
       const bundle = bundles.find((each) => downloads.every((one) => each.downloads.includes(one)));
       if (bundle !== undefined) return { key, digest: bundle.digest, downloads, warnings: [] };
     }
@@ -156,7 +174,8 @@ function buildOn(
     await channel.end();
     if (outputs === null) {
       const failure = buildFailureText(spec, reply, clues, variables.passed);
-      throw new CommandFailedError(escapeControls(failure));
+      const Failure = reply[0] === 'no-disk' ? UnfitMachineError : CommandFailedError;
+      throw new Failure(escapeControls(failure));
     }
     const took = formatTimeSpan(Math.max(1000, performance.now() - beganAt));
     const built = `Built ${subjectOf(job, spec)} on ${spec.machine.hostname} in ${took}.`;
@@ -195,9 +214,14 @@ async function storeOutputs(
     listed.push({ ...output, manifest });
   }
 
+  // The machine may keep the files itself, and needs them once more while it sends them.
+  const bytes = listed.reduce((sum, { manifest }) => sum + manifest.bytes, 0);
+  const { capacity } = (await host.machines()).find(({ id }) => id === machine.id) ?? {};
+  await channel.request('make-room', [String((capacity?.reserved?.diskBytes ?? 0) + 2 * bytes)]);
+
   const stored: BuiltOutput[] = [];
   for (const { key, path, label, manifest } of listed) {
-    const downloads = keyAndMarks(key, project, machine, image !== undefined);
+    const downloads = keyAndMarks(key, project, machine);
     const pack: BundleToStore['pack'] = async (files) => {
       await channel.request('send', [path, ...files.map((file) => file.path)]);
       return channel.data();

@@ -73,6 +73,9 @@ export interface BuilderContext {
   readonly signal: AbortSignal;
 }
 
+/** The build has failed because of its machine, so another one may succeed. */
+export class UnfitMachineError extends CommandFailedError {}
+
 /** Where the builder sees the sources. */
 export const sourcesMountPoint = '/srv/muster-sources';
 
@@ -127,7 +130,7 @@ export async function withBuilder<T>(
     const result = await run.result;
     const why = whyEndedEarly(result, spec);
     if (why === null) throw error;
-    const Failure = wasInterrupted(result) ? BuildInterruptedError : CommandFailedError;
+    const Failure = failureClassOf(result, channel.hasReplied);
     throw new Failure(escapeControls(why), { cause: error });
   } finally {
     signal.removeEventListener('abort', hangUp);
@@ -194,7 +197,14 @@ async function waitUntilLoaded(
   signal.throwIfAborted();
   if (isLoaded) return;
   const message = `the build cannot start on ${machine.hostname}: ${why}`;
-  throw new CommandFailedError(escapeControls(message));
+  throw new UnfitMachineError(escapeControls(message));
+}
+
+function failureClassOf(result: RemoteExecResult, hasReplied: boolean): typeof CommandFailedError {
+  if (wasInterrupted(result)) return BuildInterruptedError;
+  // A builder that has waited too long for its lock has started well.
+  const isTimeout = result.type === 'exited' && result.stopped === 'timeout';
+  return hasReplied || isTimeout ? CommandFailedError : UnfitMachineError;
 }
 
 /** SIGKILL does not count, because the build may have used up the memory, and would do so again. */

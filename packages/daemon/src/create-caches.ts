@@ -1,8 +1,58 @@
-import { MachineCaches } from '@muster/provision';
+import { statfs } from 'node:fs/promises';
+import { projectQuotaUsage, withUsageOfPool } from '@muster/control/limits/quota';
+import type { Digest } from '@muster/core/files';
+import {
+  assignedBundles,
+  installedBundles,
+  listStoredBundles,
+  MachineCaches,
+} from '@muster/provision';
+import type { PreviewRoom } from '@muster/provision';
+import { defaultUnitDirectory } from '@muster/systemd';
+import type { Podman } from '@muster/systemd';
+import { openAssignmentFile } from './create-offline-start.ts';
 import type { DaemonContext } from './daemon-context.ts';
 
-export function createCaches({ config, clock, log }: DaemonContext): MachineCaches {
+export function createCaches(context: DaemonContext, podman: Podman): MachineCaches {
+  const { config, running, registry, clock, log } = context;
   const cache = config.agent.manager === 'system' ? '/var/cache' : null;
-  const roots = { cache, state: config.state };
-  return new MachineCaches({ roots, clock, log: log.child({ component: 'caches' }) });
+  return new MachineCaches({
+    roots: { cache, state: config.state },
+    diskOf: async (path) => {
+      const { blocks, bavail, bsize } = await statfs(path);
+      return { bytes: blocks * bsize, freeBytes: bavail * bsize };
+    },
+    reserveBytes: () => running.machine.capacity.reserved?.diskBytes ?? 0,
+    projectExists: (project) => registry.units.projects.exists(project),
+    previewRooms: (projects) => readPreviewRooms(context, projects),
+    removeImages: (which) => removeImages(context, podman, which),
+    clock,
+    log: log.child({ component: 'caches' }),
+  });
+}
+
+async function readPreviewRooms({ registry }: DaemonContext, projects: readonly string[]) {
+  const limits = await registry.units.projects.limits();
+  const rooms = new Map<string, PreviewRoom>();
+  for (const project of projects) {
+    const { pool, diskBytes } = limits.get(project) ?? {};
+    if (pool === undefined || diskBytes === undefined) continue;
+    const snapshot = (await registry.units.cluster()).snapshot();
+    const used = withUsageOfPool(snapshot, { project, pool }, projectQuotaUsage(snapshot, project));
+    rooms.set(project, { pool, bytes: diskBytes - used.diskBytes });
+  }
+  return rooms;
+}
+
+/** An image that was loaded from a bundle is loaded again if a unit returns to that bundle. */
+async function removeImages(context: DaemonContext, podman: Podman, which: 'expired' | 'unused') {
+  const { config, registry, env } = context;
+  const isKept = async (digest: Digest): Promise<boolean> =>
+    [
+      ...(await assignedBundles(registry.agent, openAssignmentFile(context))),
+      ...(await installedBundles(defaultUnitDirectory(config.agent.manager, env))),
+      ...(which === 'expired' ? await listStoredBundles(config.state) : []),
+    ].includes(digest);
+  await podman.removeLoadedImages(isKept);
+  if (which === 'unused') await podman.pulled?.removeUnusedNow();
 }

@@ -63,6 +63,7 @@ export async function runMachineLoops(
   const loops = Promise.all([
     names.run(stop),
     services.sampler.run(stop),
+    services.caches.run(stop),
     services.isolation?.run(updateMachine, stop),
     services.firewall?.run(updateMachine, stop),
     services.tunnel?.run(updateMachine, stop),

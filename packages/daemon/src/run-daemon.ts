@@ -87,7 +87,7 @@ function createServices(
 ): Services {
   const { config, running, registry, metrics, clock, log } = context;
   const containers = createPodman(context);
-  const caches = createCaches(context);
+  const caches = createCaches(context, containers);
   const files = createBundleService(context, {
     caches,
     architecture: facts.architecture,

@@ -1,5 +1,5 @@
 export { MachineCaches } from './caches/machine-caches.ts';
-export type { MachineCache } from './caches/machine-caches.ts';
+export type { MachineCache, PreviewRoom } from './caches/machine-caches.ts';
 export { createCredentialController, credentialFetcher } from './credentials/create-controller.ts';
 export { openCredentialFiles } from './credentials/credential-files.ts';
 export { createBundleService } from './files/create-bundle-service.ts';
@@ -11,7 +11,7 @@ export type {
   MachineBundlesOptions,
   RemoteBundleReader,
 } from './files/bundle-parts.ts';
-export { assignedBundles, bundleDigestsInText } from './files/bundles-in-use.ts';
+export { assignedBundles, bundleDigestsInText, installedBundles } from './files/bundles-in-use.ts';
 export { MachineEnvUpdater } from './machine-env-file.ts';
 export { MountPointCleaner } from './mount-points.ts';
 export { createHostsFileController } from './names/hosts-controller.ts';

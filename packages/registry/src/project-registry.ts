@@ -39,6 +39,7 @@ export function projectRegistry(
   const revisionOf = ([result]: readonly UnitWriteResult[]) =>
     result?.type === 'written' ? result.revision : null;
   return {
+    exists: async (name) => (await read([singleKeyRange(keys.project(name))])).length > 0,
     modRevision: async (name) => {
       const found = await read(
         [keys.project(name), keys.attempt(name), keys.limits(name), keys.lastClaim].map(

@@ -151,7 +151,7 @@ test("a deployer neither attaches to an admin's build, nor cancels or supplies i
     expect.objectContaining({ by: 'ci', role: 'deployer', project: 'shop', from: 'builder' }),
   );
 
-  const marked = keyAndMarks(key, 'shop', { id: workerId });
+  const marked = keyAndMarks(key, 'shop', {});
   await new TestBundle({ page: 'forged' }).upload(ci, marked);
   expect(await (await follow(kim)).result).toMatchObject({ type: 'done' });
   expect(countRuns()).toBe(3);
@@ -300,4 +300,40 @@ test('a deployer cannot build an image, and gets no builder for it', async () =>
   const { result } = await follow(ci, jobOf({ image }), 'a deployer cannot build an image');
   expect(await result).toMatchObject({ type: 'failed', isInterrupted: false });
   expect(cluster.placed.store.revision).toBe(before);
+});
+
+describe('a machine that cannot build', () => {
+  // The two servers have this architecture.
+  const job = () => jobOf({ architecture: 'arm64' });
+  const { signal } = new AbortController();
+  async function buildWith(script: string, times: number) {
+    const open = cluster.runner.open;
+    let count = 0;
+    cluster.runner.open = (request) => {
+      const words = 'words' in request.work ? [...request.work.words] : [];
+      if ((count += 1) <= times) words[2] = `${script}\n${words[2]}`;
+      return open({ ...request, work: { type: 'command', words } });
+    };
+    release();
+    const lines: BuildLine[] = [];
+    for await (const line of kim.followBuild('shop', { follower: newId(), job: job() }, signal))
+      lines.push(line);
+    return { last: lines.at(-1), log: JSON.stringify(lines), count };
+  }
+  const fullDisk = 'stat() { echo 0 4096; }';
+
+  test.each([
+    [fullDisk, 'too little disk space'],
+    ['exit 239', 'status 239'],
+  ])('leaves the build to the next one: %s', async (script, reason) => {
+    const { last, log } = await buildWith(script, 1);
+    expect(last).toMatchObject({ type: 'done' });
+    expect(log).toMatch(new RegExp(`warning: .*${reason}.*The next machine is tried`));
+  });
+
+  test('is tried once, and the last one gives the reason', async () => {
+    const message = expect.stringContaining('too little disk space');
+    const result = await buildWith(fullDisk, Infinity);
+    expect(result).toMatchObject({ last: { type: 'failed', message }, count: 2 });
+  });
 });

@@ -29,6 +29,8 @@ export interface ProjectLimitsWrite {
 
 /** The API's access to projects. */
 export interface ProjectRegistry {
+  /** Reads from etcd whether the project has a record, even one that does not parse. */
+  exists(name: string): Promise<boolean>;
   /** Reads from etcd the last revision that changed the project, its attempt, limits or any claim, or 0. */
   modRevision(name: string): Promise<Revision>;
   /**

@@ -17,12 +17,12 @@ cd -P -- "$folder"
 
 # `--one-file-system` would miss a bind mount, and make du skip the files of an overlay.
 has_mount() {
-  cut -d ' ' -f 5 /proc/self/mountinfo | grep -F -- "$PWD/" >/dev/null
+  cut -d ' ' -f 5 /proc/self/mountinfo | sed 's,$,/,' | grep -F -- "$PWD/" >/dev/null
 }
 
 # A builder has its folder mounted for a moment before it takes the lock.
 has_builder() {
-  local groups=(/sys/fs/cgroup/{*.slice,*.slice/*.slice}/muster-run-build_"$project"_*)
+  local groups=(/sys/fs/cgroup/{,*.slice/,*.slice/*.slice/}*.slice/muster-run-build_"$project"_*)
   ((${#groups[@]} > 0))
 }
 
@@ -46,10 +46,18 @@ empty_sync() {
 }
 
 empty() {
-  if [[ $kind == sync ]]; then empty_sync; else rm -rf -- ./*; fi
+  if [[ $kind == sync ]]; then
+    empty_sync
+  else
+    # builder.sh does not use a cache without this file, so an interruption leaves no half one.
+    rm -rf os-release
+    rm -rf -- ./*
+  fi
 }
 
 remove() {
+  # It has started meanwhile, and waits for the lock.
+  if has_builder; then return; fi
   if [[ $kind == sync ]]; then rm -f -- sync-*.json failed-*.json; fi
   # systemd has made this link for the dynamic user.
   if [[ -L ${folder/\/private\//\/} ]]; then rm -- "${folder/\/private\//\/}"; fi

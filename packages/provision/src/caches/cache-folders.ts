@@ -22,7 +22,7 @@ export interface CacheRoots {
 
 /** Beside these folders, restic's cache directory has the known hosts of SFTP, which must stay. */
 const repositoryId = /^[0-9a-f]{64}$/;
-const fileOfSync = /^(?:sync-[0-9a-f]{64}\.json|git-clone-[0-9a-f]{16})$/;
+const fileOfSync = /^(?:sync-[0-9a-f]{64}\.json|git-(?:clone|work|removed)-.+)$/;
 
 /** Returns the caches, least recently used first. It walks none of them. */
 export async function findCacheFolders({ cache, state }: CacheRoots): Promise<CacheFolder[]> {

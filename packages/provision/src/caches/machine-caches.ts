@@ -1,4 +1,4 @@
-import { Mutex } from '@muster/core';
+import { Mutex, untilAborted } from '@muster/core';
 import type { ClockAndLog } from '@muster/core';
 import { actOnFolder, findCacheFolders } from './cache-folders.ts';
 import type { CacheFolder, CacheRoots } from './cache-folders.ts';
@@ -9,9 +9,32 @@ export interface MachineCache extends Omit<CacheFolder, 'usedAt'> {
   readonly isInUse: boolean;
 }
 
+/** What the disk images of a pool's previews leave of its quota. */
+export interface PreviewRoom {
+  readonly pool: string;
+  readonly bytes: number;
+}
+
 export interface MachineCachesOptions extends ClockAndLog {
   readonly roots: CacheRoots;
+  readonly diskOf: (path: string) => Promise<{ bytes: number; freeBytes: number }>;
+  readonly reserveBytes: () => number;
+  /** Asks etcd itself. Throws if it cannot tell. */
+  readonly projectExists: (project: string) => Promise<boolean>;
+  /** Has an entry for each of these projects that is a preview with a quota for the disk. */
+  readonly previewRooms: (projects: readonly string[]) => Promise<ReadonlyMap<string, PreviewRoom>>;
+  /** Removes the images that no unit needs now, or only those whose bundle is gone as well. */
+  readonly removeImages: (which: 'unused' | 'expired') => Promise<void>;
 }
+
+const minuteMs = 60_000;
+const maxUnusedMs = 14 * 24 * 60 * minuteMs;
+/** A project does not exist until its first build has succeeded, and its author may be fixing that. */
+const firstBuildMs = 60 * minuteMs;
+/** The part of their disk that all caches together may take. */
+const maxShare = 0.2;
+/** With less free space, builder.sh does not build. */
+const builderReserveBytes = 512 * 1024 ** 2;
 
 /** Owns what this machine keeps only to save time. It never removes a cache that is in use. */
 export class MachineCaches {
@@ -20,8 +43,16 @@ export class MachineCaches {
   /** A folder is walked again only after it has been used. */
   readonly #sizes = new Map<string, { usedAt: number; bytes: number }>();
 
+  /** The projects with a cache that existed at the last look. */
+  #existing = new Set<string>();
+
   constructor(options: MachineCachesOptions) {
     this.#options = options;
+  }
+
+  /** Keeps the caches within their bounds. Resolves as soon as the signal aborts. Never rejects. */
+  run(signal: AbortSignal): Promise<void> {
+    return Promise.race([this.#loop(signal), untilAborted(signal)]);
   }
 
   /** Returns the caches, least recently used first. */
@@ -53,8 +84,91 @@ export class MachineCaches {
         if (await isEnough()) return freed;
         freed += await this.#drop('empty', folder, 'the space is needed');
       }
-      return freed;
+      return (await isEnough()) ? freed : freed + (await this.#removeUnusedImages());
     });
+  }
+
+  async #loop(signal: AbortSignal): Promise<void> {
+    const { clock, log, removeImages } = this.#options;
+    for (let minute = 1; ; minute += 1) {
+      await clock.sleep(minuteMs, signal);
+      if (signal.aborted) return;
+      // An outage of etcd is logged elsewhere.
+      await this.#removeOrphans().catch((err: unknown) => {
+        log.debug({ err }, 'cannot tell which caches have a project');
+      });
+      const failed = (err: unknown): void => log.warn({ err }, 'cannot trim the caches now');
+      if (minute % 10 === 0) await this.#trim().catch(failed);
+      if (minute % 360 === 10) await removeImages('expired').catch(failed);
+    }
+  }
+
+  /** It waits for etcd outside of `#turns`, so that an outage cannot hold up `free`. */
+  async #removeOrphans(): Promise<void> {
+    const { roots, projectExists, clock } = this.#options;
+    const existing = new Set<string>();
+    for (const folder of await findCacheFolders(roots)) {
+      const { project, usedAt } = folder;
+      if (project === null) continue;
+      if (await projectExists(project)) existing.add(project);
+      else if (this.#existing.has(project) || clock.now() - usedAt >= firstBuildMs)
+        await this.#turns.run(() => this.#drop('remove', folder, 'its project does not exist'));
+    }
+    this.#existing = existing;
+  }
+
+  async #trim(): Promise<void> {
+    const { roots, previewRooms, clock } = this.#options;
+    const folders = await findCacheFolders(roots);
+    for (const path of this.#sizes.keys())
+      if (!folders.some((folder) => folder.path === path)) this.#sizes.delete(path);
+    const isOld = ({ usedAt }: CacheFolder): boolean => clock.now() - usedAt >= maxUnusedMs;
+    const recent = folders.filter((folder) => !isOld(folder));
+    await this.#turns.run(async () => {
+      for (const folder of folders.filter(isOld)) await this.#drop('remove', folder, 'it is old');
+      await this.#shrink(recent, (folder, total) => this.#whyTooLarge(folder, total));
+    });
+
+    const projects = recent.flatMap(({ project }) => project ?? []);
+    if (projects.length === 0) return;
+    const rooms = await previewRooms(projects);
+    for (const [pool, bytes] of new Map([...rooms.values()].map((it) => [it.pool, it.bytes]))) {
+      const ofPool = recent.filter(({ project }) => rooms.get(project ?? '')?.pool === pool);
+      const why = (_: CacheFolder, total: number) => (total > bytes ? `${pool} is full` : null);
+      await this.#turns.run(() => this.#shrink(ofPool, why));
+    }
+  }
+
+  async #whyTooLarge({ path }: CacheFolder, total: number): Promise<string | null> {
+    const { diskOf, reserveBytes } = this.#options;
+    const { bytes, freeBytes } = await diskOf(path);
+    if (freeBytes < Math.max(reserveBytes(), builderReserveBytes)) return 'the space is needed';
+    return total > bytes * maxShare ? 'the caches are too large' : null;
+  }
+
+  /** Empties each of the folders for which `why` has a reason, given the size of all that are left. */
+  async #shrink(
+    folders: readonly CacheFolder[],
+    why: (folder: CacheFolder, total: number) => Promise<string | null> | string | null,
+  ): Promise<void> {
+    let total = 0;
+    for (const folder of folders) total += await this.#sizeOf(folder);
+    for (const folder of folders) {
+      const reason = await why(folder, total);
+      if (reason !== null) total -= await this.#drop('empty', folder, reason);
+    }
+  }
+
+  /** Images share layers, so only the disk can tell how much their removal has freed. */
+  async #removeUnusedImages(): Promise<number> {
+    const { roots, diskOf, removeImages, log } = this.#options;
+    const freeBytes = async (): Promise<number> =>
+      (await diskOf('/var/lib/containers').catch(() => diskOf(roots.state))).freeBytes;
+    const before = await freeBytes();
+    await removeImages('unused').catch((err: unknown) => {
+      log.warn({ err }, 'cannot remove unused images now');
+    });
+    return Math.max(0, (await freeBytes()) - before);
   }
 
   /** Returns the bytes that were freed. A cache that cannot be removed does not keep the others. */

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { optionValues, parseUnitFile } from '@muster/core';
 import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { podmanVersionReader } from './generator.ts';
+import { bundleImageRepository } from '@muster/core/files';
 import { Podman } from './podman.ts';
 
 const source = { unit: 'web@1.service', hash: 'a'.repeat(40), text: '[Container]\nImage=web:1\n' };
@@ -98,6 +99,14 @@ test('units with the same image share the question and the pull', async () => {
   fake('systemd-run', 'exit 0');
   await Promise.all([provide('missing'), provide('missing'), provide('missing')]);
   expect(calls()).toEqual(['podman', 'systemd-run', 'podman']);
+});
+
+test('of the loaded images, only those go whose bundle is not kept', async () => {
+  const [kept, gone] = ['a', 'b'].map((digit) => `${bundleImageRepository}:${digit.repeat(64)}`);
+  const list = `printf '%s\\n' ${kept} ${gone} docker.io/library/web:1`;
+  fake('podman', `if [ $2 = list ]; then ${list}; else echo "$*" >>'${directory}/calls'; fi`);
+  await podman.removeLoadedImages(async (digest) => digest.startsWith('a'));
+  expect(calls()).toEqual(['podman', 'podman', `image rm -- ${gone}`]);
 });
 
 test('Pull= decides whether an image on the machine is enough when pulls fail', async () => {

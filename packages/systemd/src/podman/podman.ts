@@ -44,6 +44,9 @@ interface PodmanOptions extends ManagerContext {
   readonly cleanup?: PulledImagesOptions;
 }
 
+type IsKept = NonNullable<QuadletSource['storedImage']>['isKept'];
+type ImageCommand = (...args: string[]) => Promise<ProgramResult>;
+
 interface LocalImage {
   readonly id: string;
   /** As in the OCI specification, such as `amd64`. */
@@ -161,6 +164,11 @@ export class Podman implements ContainerRuntime, ImageInspector {
     return query.pull ? this.#descriptions.run(run) : run();
   }
 
+  /** Removes the images that came from bundles, except for those that are kept or in a container. */
+  removeLoadedImages(isKept: IsKept): Promise<void> {
+    return this.#loads.run(() => removeLoadedImages(isKept, imageCommand([], this.#command)));
+  }
+
   /** Ends the child processes. Pulls go on. */
   close(): void {
     this.#closed.abort();
@@ -239,15 +247,22 @@ async function loadBundledImage(
   globalArgs: readonly string[],
   options: ProgramOptions,
 ): Promise<void> {
-  const image = (...args: string[]): Promise<ProgramResult> =>
-    runProgram(['podman', ...globalArgs, 'image', ...args], options);
+  const image = imageCommand(globalArgs, options);
   if ((await image('exists', '--', name)).status === 0) return;
   const pulled = await image('pull', '--quiet', '--', source);
   const id = pulled.stdout.trim().split('\n').at(-1) ?? '';
   const ran = pulled.status === 0 ? await image('tag', '--', id, name) : pulled;
   if (ran.status !== 0)
     throw new PodmanError(`cannot load ${source}: ${pullFailureReason(ran.errorText)}`);
-  // If a removal fails, as for an image that a container uses, the next load tries again.
+  await removeLoadedImages(isKept, image);
+}
+
+function imageCommand(globalArgs: readonly string[], options: ProgramOptions): ImageCommand {
+  return (...args) => runProgram(['podman', ...globalArgs, 'image', ...args], options);
+}
+
+/** If a removal fails, as for an image that a container uses, the next call tries again. */
+async function removeLoadedImages(isKept: IsKept, image: ImageCommand): Promise<void> {
   const listed = await image('list', '--format={{.Repository}}:{{.Tag}}');
   for (const each of listed.stdout.split('\n')) {
     const digest = bundleOf(each);

@@ -75,6 +75,18 @@ test('a pulled image goes a day after its last mention, once no container uses i
   expect(await leftAfter(dayMs)).toEqual([]);
 });
 
+test('an unused image gives way at once, but not while etcd is silent', async () => {
+  await pull('r.test/web:1', 'id-a');
+  await pull('r.test/web:2', 'id-b');
+  files.set('h', 'Image=r.test/web:2\n');
+  silentSince = 1;
+  await pulled.removeUnusedNow();
+  expect([...images.keys()]).toEqual(['id-a', 'id-b']);
+  silentSince = null;
+  await pulled.removeUnusedNow();
+  expect([...images.keys()]).toEqual(['id-b']);
+});
+
 test("images that were there before, or have got someone else's name, stay", async () => {
   tag('r.test/own:1', 'id-a');
   await pull('r.test/own:1', 'id-a');

@@ -54,13 +54,18 @@ export class PulledImages {
     await clock.sleep(firstPassMs, signal);
     while (!signal.aborted) {
       await this.#turns
-        .run(() => this.#removeUnused())
+        .run(() => this.#removeUnused(graceMs))
         .catch((err: unknown) => log.warn({ err }, 'cannot remove unused images now'));
       await clock.sleep(passEveryMs, signal);
     }
   }
 
-  async #removeUnused(): Promise<void> {
+  /** Removes the unused images without their grace period. */
+  removeUnusedNow(): Promise<void> {
+    return this.#turns.run(() => this.#removeUnused(0));
+  }
+
+  async #removeUnused(unusedMs: number): Promise<void> {
     const { store, clock } = this.#options;
     const images = await store.load();
     const isNamed = images.size === 0 ? null : await this.#readNames();
@@ -74,7 +79,7 @@ export class PulledImages {
       const hasNoName =
         !name.includes('@') && (await this.#inspect(id, '{{len .RepoTags}}')) === '0';
       const isUsed = isNamed(id.slice(0, 12)) || (isNamed(name) && !hasNoName);
-      const isDue = !isUsed && since > 0 && now - since >= graceMs;
+      const isDue = !isUsed && Math.max(0, now - (since || now)) >= unusedMs;
       if (!isDue || !(await this.#remove(hasNoName ? id : name, id)))
         kept.set(key, isUsed ? 0 : since || now);
     }

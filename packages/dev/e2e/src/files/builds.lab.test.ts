@@ -238,7 +238,7 @@ test('[nightly] a restart of the server repeats the build that it drives', async
   expect(await page()).toBe('again');
 });
 
-test('SIGTERM cancels a build, and a destroyed project leaves nothing behind', async () => {
+test('SIGTERM cancels a build, and destroy cancels one whose musterctl is gone', async () => {
   await put({ 'units/muster.yaml': settings('echo begun; sleep infinity') });
   expect(await applyAndSignal('TERM')).not.toContain('may go on');
   await untilPrinted(cluster.lab, 1, runs, '0');
@@ -248,17 +248,15 @@ test('SIGTERM cancels a build, and a destroyed project leaves nothing behind', a
   expect(await sh(runs)).not.toBe('0');
   expect(await ctl('destroy --yes --project shop')).toMatch(/status 0$/);
   await untilPrinted(cluster.lab, 1, runs, '0');
-  expect(await sh('ls -A /var/cache/private/muster-build/shop')).toBe('');
   expect(await ctl('list-unit-files')).not.toContain('.service');
 });
 
-test('a failed first build names the withheld variables, and destroy removes its cache', async () => {
+test('a failed first build names the withheld variables, and leaves no working copy', async () => {
   await put({ 'units/muster.yaml': settings('exit 1').replace('shop', 'draft') });
   await ctl('env set draft API_URL=https://api.test');
   expect(await apply()).toMatch(/the build does not get API_URL\.[^]*status 1$/);
 
-  expect(await ctl('destroy --yes --project draft')).toMatch(/cache on .* is removed.\nstatus 0$/);
-  expect(await sh('ls -A /var/cache/private/muster-build/draft')).toBe('');
+  expect(await sh('ls -A /var/cache/private/muster-build/draft')).toBe('cache\nhome\nos-release');
   expect(await ctl('destroy --yes --project draft')).toMatch(/no project draft.*\nstatus 1$/);
 });
 

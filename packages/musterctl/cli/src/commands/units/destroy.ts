@@ -70,22 +70,19 @@ async function destroyProject(
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
   const request = { destroy: true, ...(forgetRuns === true && { forgetRuns }) };
   const change = { project, request, locator: nullLineMapper };
-  const { removeBuilds, removeUndeployedBuilds } =
-    await import('@muster/artifacts/builds/remove-builds');
+  const { cancelBuilds } = await import('@muster/artifacts/builds/cancel-builds');
   const { terminal } = context;
-  const cleaning = { client: context.connect(), terminal };
+  const cancel = (): Promise<number> => cancelBuilds(context.connect(), terminal, project);
   try {
     await applyProject(context, change, { ...options, ...limit, output });
   } catch (error) {
     if (!(error instanceof ApiError) || error.code !== 'not-found') throw error;
-    // That there is no such project says more than an error of the search for its caches.
-    const hosts = await removeUndeployedBuilds(cleaning, project).catch(() => []);
-    if (hosts.length === 0) throw error;
-    const removed = `${project} had no units. Its build cache on ${hosts.join(', ')} is removed.`;
-    if (output === 'text') return terminal.print(escapeControls(removed));
+    if ((await cancel()) === 0) throw error;
+    const canceled = `${project} had no units. Its first build is canceled.`;
+    if (output === 'text') return terminal.print(escapeControls(canceled));
     return printData(terminal, output, { result: 'done', plan: null, rollout: null });
   }
-  await removeBuilds(cleaning, project);
+  await cancel();
 }
 
 /** Returns a question if `mustAsk` is set or a sticky unit runs, and otherwise null. */
