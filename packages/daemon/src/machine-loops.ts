@@ -46,10 +46,8 @@ export async function runMachineLoops(
   const scheduler = config.scheduler.enabled ? createScheduler(context, services, stop) : null;
   metrics.setSources({ registry, agent: agent?.agent ?? null, offlineStart });
   meter.units = () => agent?.agent.unitNames() ?? [];
-  meter.disks = () =>
-    new Map(
-      [...(agent?.agent.unitData() ?? [])].map(([unit, data]) => [unit, measureDiskImage(data)]),
-    );
+  const unitData = () => [...(agent?.agent.unitData() ?? [])];
+  meter.disks = () => new Map(unitData().map(([unit, data]) => [unit, measureDiskImage(data)]));
 
   const statusLine = createStatusLine(context, { api, offlineStart });
   // A machine without an agent has no record in etcd, so nothing is published there.

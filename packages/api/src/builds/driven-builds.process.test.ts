@@ -307,7 +307,7 @@ describe('a machine that cannot build', () => {
   const job = () => jobOf({ architecture: 'arm64' });
   const { signal } = new AbortController();
   async function buildWith(script: string, times: number) {
-    const open = cluster.runner.open;
+    const open = cluster.runner.open.bind(cluster.runner);
     let count = 0;
     cluster.runner.open = (request) => {
       const words = 'words' in request.work ? [...request.work.words] : [];

@@ -30,7 +30,10 @@ has_builder() {
 is_in_use() {
   if has_mount; then return 0; fi
   case $kind in
-    build | image-build) exec 9<. && ! flock --nonblock 9 || has_builder ;;
+    build | image-build)
+      exec 9<.
+      ! flock --nonblock 9 || has_builder
+      ;;
     restic) grep -qsx restic /proc/[0-9]*/comm ;;
     sync) false ;;
   esac

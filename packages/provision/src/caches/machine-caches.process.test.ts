@@ -1,3 +1,4 @@
+import { deepStrictEqual } from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
@@ -23,7 +24,7 @@ beforeEach(() => {
 });
 afterEach(() => {
   fs.rmSync(top, { recursive: true });
-  expect(warnings).toEqual([]);
+  deepStrictEqual(warnings, []);
 });
 
 function open(clock = { now: Date.now } as Clock): MachineCaches {
