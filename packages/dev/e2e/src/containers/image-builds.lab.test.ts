@@ -15,6 +15,7 @@ jest.setTimeout(300_000);
 const lab = new Lab(testLabName('img'));
 const test = sequenceIn(lab);
 const machines = [1, 2];
+const stores = '/var/cache/muster_images';
 let cluster: Cluster;
 
 const machineFiles = {
@@ -140,4 +141,69 @@ test('Ctrl-C leaves neither a process nor a mount', async () => {
   await untilText(() => onAll(processes), '', 30_000);
   expect(await onAll('grep -hs muster_images/ /proc/[0-9]*/mounts || true')).toBe('');
   await put({ Dockerfile: dockerfile });
+});
+
+test('[nightly] a sync that has moved to another machine builds nothing', async () => {
+  await push();
+  const archive = await sh('tar -czC /srv shop.git | base64');
+  await lab.try(2, 'base64 -d | tar -xzC /srv', archive);
+  const output = await lab.sh(2, withStatus(`musterctl ${syncArgs}`));
+  expect(output).toMatch(/status 0$/);
+  expect(output).not.toContain('Building');
+});
+
+test('[nightly] a changed secret is built without the cache', async () => {
+  await ctl('env set shop TOKEN=second-');
+  expect(await apply()).toMatch(/status 0$/);
+  expect(await page()).toMatch(/^two hello second-/);
+});
+
+test('[nightly] a Dockerfile in a subfolder gets its context and its target', async () => {
+  await put({
+    'docker/Dockerfile': 'FROM web:1 AS web\nCOPY version /index.html\nFROM web:1\nRUN exit 1\n',
+    'units/shop-web@.container': webUnit('build:../docker/Dockerfile:context=..:target=web'),
+  });
+  expect(await apply()).toMatch(/status 0$/);
+  expect(await page()).toBe('two');
+});
+
+test('[nightly] images are built beside a build command, which keeps its sandbox', async () => {
+  await put({
+    version: 'three',
+    'units/muster.yaml': `${settings}build: mkdir dist; echo "$(cat version) $(id -u)" >dist/page\n`,
+    'units/shop-job.service':
+      '[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMinReadySec=0\nFiles=../dist:/srv/job\n',
+  });
+  expect(await apply()).toMatch(/status 0$/);
+  expect(await page()).toBe('three');
+  const jobs = await cluster.running(['shop-job.service']);
+  const pages = await Promise.all(
+    jobs.map(({ machine, mainPid }) => lab.sh(machine, `cat /proc/${mainPid}/root/srv/job/page`)),
+  );
+  expect(pages).toEqual([expect.stringMatching(/^three [1-9]\d*$/)]);
+  expect(await ctl('plan --exit-code units')).toMatch(/Nothing to do.\nstatus 0$/);
+});
+
+test("[nightly] a private base image is pulled with the unit's login", async () => {
+  await putFiles(lab, 1, {
+    '/srv/htpasswd': 'ci:$2y$04$abcdefghijklmnopqrstuu2PiXNH30D9032c52tUHNGWPToFA83hu\n',
+    '/srv/login': JSON.stringify({ auths: { [registry]: { auth: btoa('ci:sword') } } }),
+  });
+  await sh(`echo 'auth: { htpasswd: { realm: lab, path: /srv/htpasswd } }' >>/etc/docker/registry/config.yml
+    systemctl restart docker-registry; musterctl credential set login </srv/login`);
+  await untilText(() => sh(`busybox wget -qO- http://${registry}/v2/ 2>&1 || true`), /401/);
+
+  await put({ Dockerfile: `FROM ${registry}/web:2\n`, 'units/shop-web@.container': webUnit() });
+  expect(await apply()).toMatch(/authentication required[^]*status 1$/);
+  const login = 'PodmanArgs=--authfile=/run/credstore/login';
+  await put({ 'units/shop-web@.container': webUnit('build:..', login) });
+  expect(await apply()).toMatch(/status 0$/);
+  expect(await page()).toBe('2');
+});
+
+test('[nightly] destroy empties the store of the builds', async () => {
+  const contents = `find ${stores} -mindepth 2 -maxdepth 2 2>/dev/null || true`;
+  expect(await onAll(contents)).not.toBe('');
+  expect(await ctl('destroy --yes --project shop')).toMatch(/status 0$/);
+  await untilText(() => onAll(contents), '');
 });
