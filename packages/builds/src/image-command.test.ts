@@ -1,4 +1,4 @@
-import { imageCommand } from './image-command.ts';
+import { imageCommand, uniqueArgument } from './image-command.ts';
 
 test('a variable reaches podman by name, and only as what the Dockerfile declares', () => {
   const image = {
@@ -17,4 +17,12 @@ test('a variable reaches podman by name, and only as what the Dockerfile declare
     '--build-arg=RELEASE',
     '--secret=id=npm-token,env=NPM_TOKEN',
   ]);
+});
+
+test('the unique argument has another value in each build', () => {
+  const dockerfile = `FROM scratch\nARG ${uniqueArgument}`;
+  const empty = { target: null, args: [], declaredArgs: [], secrets: [], authFile: null };
+  const lastFlag = () => imageCommand({ name: 'a'.repeat(12), dockerfile, ...empty }, []).at(-1);
+  expect(lastFlag()).toContain(`--build-arg=${uniqueArgument}=`);
+  expect(lastFlag()).not.toBe(lastFlag());
 });

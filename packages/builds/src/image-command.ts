@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import type { BuildJob } from '@muster/protocol';
 import imagesScript from './images.sh';
 
@@ -5,6 +6,9 @@ export type ImageJob = NonNullable<BuildJob['image']>;
 
 /** Where the build of an image leaves it. */
 export const imageOutputPath = '.muster-image';
+
+/** A step that follows an `ARG` of this name is never taken from the cache. */
+export const uniqueArgument = 'MUSTER_BUILD_ID';
 
 const inOwnNamespaces = 'exec unshare --mount --pid --fork --kill-child --mount-proc bash -c "$@"';
 
@@ -18,6 +22,7 @@ export function imageCommand(image: ImageJob, passed: readonly string[]): string
     return name === undefined ? [] : { id, name };
   });
   const args = [...image.args, ...passed.filter((name) => image.declaredArgs.includes(name))];
+  if (image.dockerfile.includes(uniqueArgument)) args.push(`${uniqueArgument}=${randomUUID()}`);
   const flags = [
     ...(image.target === null ? [] : [`--target=${image.target}`]),
     ...args.map((arg) => `--build-arg=${arg}`),

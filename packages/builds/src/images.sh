@@ -59,6 +59,21 @@ forget_layers_of_old_secrets() {
   echo "$sum" >"$record"
 }
 
+# Prints the Dockerfile with a digest of each argument's value in the name that musterctl has put
+# before its ARG, so that podman reuses no step that has had another value.
+print_dockerfile() {
+  local text=$dockerfile flag argument name sum
+  for flag in "$@"; do
+    [[ $flag == --build-arg=* ]] || continue
+    argument=${flag#*=}
+    name=${argument%%=*}
+    [[ $argument == *=* ]] || argument+="=${!name}"
+    sum=$(printf %s "$argument" | sha256sum)
+    text=${text//"MUSTER_ARG_${name}__"/MUSTER_ARG_${name}__${sum:0:12}}
+  done
+  printf %s "$text"
+}
+
 if ! command -v crun >/dev/null; then
   echo "Building an image needs crun: run \"musterctl setup $HOSTNAME --install crun\"."
   exit 127
@@ -69,7 +84,7 @@ keep_cache_mounts
 remove_containers
 forget_layers_of_old_secrets
 
-printf %s "$dockerfile" >"$TMPDIR/Dockerfile"
+print_dockerfile "$@" >"$TMPDIR/Dockerfile"
 # musterctl has applied .dockerignore already. If the registry does not answer, `newer` takes the
 # base image of the last build.
 store build --format docker --network host --pull=newer --ignorefile /dev/null \

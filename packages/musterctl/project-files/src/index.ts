@@ -43,6 +43,7 @@ export { hasSection } from './directory/who-starts.ts';
 export { quoteWord } from './compose/unit-builder.ts';
 export { describeFsError } from './disk/file-problem.ts';
 export { readFileWithLimit } from './disk/read-file.ts';
+export { withCacheArguments } from './dockerfile/cache-arguments.ts';
 export { inspectDockerfile } from './dockerfile/inspect-dockerfile.ts';
 export { argumentsOf, parseDockerfile, withoutLinkFlags } from './dockerfile/parse-dockerfile.ts';
 export type { DockerfileInstruction } from './dockerfile/parse-dockerfile.ts';

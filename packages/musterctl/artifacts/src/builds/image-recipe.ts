@@ -1,6 +1,6 @@
 import { hash } from 'node:crypto';
 import { posix, resolve } from 'node:path';
-import { imageOutputPath } from '@muster/builds/image-command';
+import { imageOutputPath, uniqueArgument } from '@muster/builds/image-command';
 import { messageOf } from '@muster/core';
 import type { FileSource } from '@muster/core/files';
 import { escapeIgnorePattern } from '@muster/files/sources/ignore-rules';
@@ -9,6 +9,7 @@ import {
   DirectoryError,
   findUnsupportedSyntax,
   inspectDockerfile,
+  withCacheArguments,
   withoutLinkFlags,
 } from '@muster/project-files';
 import type { DirectoryProblem, ImageSettings } from '@muster/project-files';
@@ -53,7 +54,11 @@ export async function readImageRecipe(
   const sources = await readBuildSourcesOrReport(sourceFolder, place, context);
 
   const name = hash('sha256', wanted.outputName).slice(0, 12);
-  const dockerfile = withoutLinkFlags(text);
+  const filesAt = (path: string) => sources && entriesAt(path, sources);
+  const dockerfile = withCacheArguments(withoutLinkFlags(text), target, {
+    filesAt,
+    uniqueArgument,
+  });
   const declared = { declaredArgs: facts.args, secrets: facts.secrets };
   const image = { name, dockerfile, target, args, authFile, ...declared };
   const processor = wanted.platform.split('/')[1] ?? wanted.platform;
@@ -61,7 +66,7 @@ export async function readImageRecipe(
   const output = { path: imageOutputPath, label: `the image of ${wanted.label}`, architecture };
   return {
     job: { command: '', image, memoryBytes, timeoutMs, variablePatterns: variables },
-    keyInputs: ['image', dockerfile, target, args, sources?.bundle.manifest.digest],
+    keyInputs: ['image', text, target, args, sources?.bundle.manifest.digest],
     sources: sources?.bundle ?? null,
     units,
     architecture,
@@ -112,6 +117,15 @@ async function readText(origin: FileSourceLocator, folder: string, source: strin
     if (error instanceof MissingSourceError) return null;
     throw error;
   }
+}
+
+/** Returns the entries at and below a path. With a link among them, that may be any entry. */
+function entriesAt(path: string, { bundle }: BuildSources) {
+  const { entries } = bundle.manifest;
+  const found = entries.filter(
+    (each) => isBelow(`${each.path}/`, `${path}/`) || isBelow(path, `${each.path}/`),
+  );
+  return path === '.' || found.some(({ type }) => type === 'link') ? entries : found;
 }
 
 /** Finds what the Dockerfile takes from its context, although the build would not get it. */

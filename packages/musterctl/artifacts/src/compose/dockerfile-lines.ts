@@ -26,7 +26,8 @@ export interface WantedImage {
   readonly context: string;
   readonly target: string | null;
   readonly platform: string;
-  readonly authFile: string | null;
+  /** The first login that one of its units names. */
+  authFile: string | null;
   /** Where the Dockerfile is on the disk or in the commit. */
   readonly dockerfilePath: string;
   /** The same path as the user would write it, and with the target for messages. */
@@ -65,7 +66,9 @@ export async function replaceBuildLines(units: readonly DirectoryUnit[], context
     try {
       const image = await readLine(unit, option, written, context);
       const output = relativePath(image.folder, image.outputPath);
-      getOrCreate(wanted, image.outputPath, () => image).units.push(unit);
+      const shared = getOrCreate(wanted, image.outputPath, () => image);
+      shared.units.push(unit);
+      shared.authFile ??= image.authFile;
       replaced.push(withImage(unit, option, `oci:${output}`));
     } catch (error) {
       if (!(error instanceof FileSourceError)) throw error;

@@ -1,7 +1,7 @@
 import { posix } from 'node:path';
 import { argumentsOf } from './parse-dockerfile.ts';
 import type { DockerfileInstruction } from './parse-dockerfile.ts';
-import { findNeededStages, flagValues, mountsOf } from './stages.ts';
+import { contextPathOf, findNeededStages, flagValues, mountsOf } from './stages.ts';
 
 interface DockerfileInputs {
   readonly hasTarget: boolean;
@@ -29,7 +29,7 @@ export function inspectDockerfile(text: string, target: string | null): Dockerfi
   const sources = certain.flatMap((instruction) =>
     sourcesOf(instruction)
       .filter((path) => !/\$|^<<|^[a-z]+:\/\/|^git@/.test(path))
-      .map((path) => ({ path: posix.resolve('/', path).slice(1) || '.', line: instruction.line })),
+      .map((path) => ({ path: contextPathOf(path), line: instruction.line })),
   );
   return {
     hasTarget,

@@ -10,7 +10,8 @@ export interface DockerfileInstruction {
 }
 
 interface ScannedInstruction extends DockerfileInstruction {
-  readonly hasHeredoc: boolean;
+  /** The lines of its heredocs, each with the one that ends it. */
+  readonly heredocLines: readonly string[];
   /** For each flag, the offsets in the file of its characters and of the blank after it. */
   readonly flagOffsets: readonly (readonly number[])[];
 }
@@ -63,7 +64,7 @@ export function scanDockerfile(text: string): ScannedInstruction[] {
 
     const parts = splitInstruction(joined, offsets);
     const end = endOfHeredocs(parts, contents, next);
-    instructions.push({ ...parts, line, hasHeredoc: end > next });
+    instructions.push({ ...parts, line, heredocLines: contents.slice(next, end) });
     next = end;
   }
   return instructions;
@@ -86,7 +87,7 @@ function escapeOf(lines: readonly string[]): string | undefined {
 function splitInstruction(
   joined: string,
   offsets: readonly number[],
-): Omit<ScannedInstruction, 'line' | 'hasHeredoc'> {
+): Omit<ScannedInstruction, 'line' | 'heredocLines'> {
   const [first, ...words] = joined.matchAll(new RegExp(`${word}\\s?`, 'g'));
   const firstOther = words.find(([each]) => !each.startsWith('--'));
   const flags = firstOther === undefined ? words : words.slice(0, words.indexOf(firstOther));

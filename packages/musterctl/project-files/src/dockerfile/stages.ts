@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import { argumentsOf, scanDockerfile } from './parse-dockerfile.ts';
 import type { DockerfileInstruction } from './parse-dockerfile.ts';
 
@@ -57,6 +58,11 @@ export function findNeededStages(text: string, target: string | null): NeededSta
     certain: instructions(false),
     possible: instructions(true),
   };
+}
+
+/** Returns a source of COPY or of a mount relative to the context, which itself is `.`. */
+export function contextPathOf(source: string): string {
+  return posix.resolve('/', source).slice(1) || '.';
 }
 
 export function flagValues({ flags }: DockerfileInstruction, name: string): string[] {

@@ -24,13 +24,13 @@ const syntaxes: readonly Syntax[] = [
   {
     name: 'A heredoc',
     since: '5.0',
-    isIn: ({ hasHeredoc }) => hasHeredoc,
+    isIn: ({ heredocLines }) => heredocLines.length > 0,
     remedy: 'Join the commands with &&, or put the text into a file and COPY that.',
   },
   {
     name: 'A blank after <<',
     since: '5.6',
-    isIn: ({ hasHeredoc, rest }) => hasHeredoc && /(?:^|\s)\d*<<-?\s/.test(rest),
+    isIn: ({ heredocLines, rest }) => heredocLines.length > 0 && /(?:^|\s)\d*<<-?\s/.test(rest),
     remedy: 'Remove the blank, as in <<EOF.',
   },
   {
