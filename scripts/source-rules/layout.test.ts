@@ -29,7 +29,7 @@ const order: Readonly<Record<string, string>> = {
   daemon: 'service-manager presence reload',
   'project-files': 'disk directory environments compose dockerfile',
   'cli-base': 'args output connection progress',
-  artifacts: 'files builds environments compose file-changes',
+  artifacts: 'files environments compose builds file-changes',
   'new-project': '',
   deploy: 'projects sync',
   setup: '',
