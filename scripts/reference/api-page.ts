@@ -19,12 +19,12 @@ import { blocks, code, codeList, inSections, table } from './server-markdown.ts'
 const sections = {
   local: /^\/v1\/local\//,
   runs: /\/(run-place|runs|forward-place|connections)$/,
-  logs: /\/(journal|status|use|use-history)$|\/traffic\b/,
+  logs: /\/(journal|status|use|use-history)$|\/(traffic|disk)\b/,
   servers: /^\/v1\/(servers|backup|restore|kept)\b|\/kept-files$/,
   cluster: /^\/v1\/(version|openapi|cluster|causes|events|notify)\b/,
   units:
     /^\/v1\/(units|states|plan|wait|failed-changes|timers|homes|left-data|data-backups|data-copies|data-operations)\b/,
-  projects: /^\/v1\/(projects|images|limits|previews)\b/,
+  projects: /^\/v1\/(projects|old-revisions|images|limits|previews)\b/,
   machines: /^\/v1\/(machines|machine-names|brake|moves|rebalance|updates)\b/,
   network: /^\/v1\/(names|targets|routes|firewall|encryption)\b/,
   secrets: /^\/v1\/credentials\b/,

@@ -10,6 +10,7 @@ const fallback: Exceptions = {
 /** The text is not one of muster's sentences, and no code comes with it. */
 const otherTexts: Exceptions = {
   'core/runtime/file-problem.ts': [1, "Node's errors"],
+  'daemon/disk-usage.ts': [1, "du's errors, which share one exit status"],
   'cli/commands/units/status.ts': [1, "systemctl's output"],
   'cli-base/progress/invocation-log.ts': [2, 'the output of Node.js after a crash'],
   'cli-base/progress/log-hints.ts': [2, "the errors of users' programs"],

@@ -39,6 +39,7 @@ import {
   streamResponseBody,
 } from './read-response.ts';
 import { restoreHoldClient, restoreNoticeClient } from './restore-client.ts';
+import { diskClient } from './disk-client.ts';
 import { imageClient } from './image-client.ts';
 import { remoteExecClient } from './run-client.ts';
 import { createTransport, getViaLocalSocket, keptConnectionsOf, sendRequest } from './transport.ts';
@@ -135,6 +136,7 @@ function clientOver(
     ...discoveryClient(call),
     ...downloadClient(transport),
     ...machineAdminClient(call),
+    ...diskClient(call),
     ...projectClient(call, postUnits),
     ...restoreHoldClient(call),
     ...bundles,

@@ -804,4 +804,6 @@ export {
   publicStatePath,
   unitsTiedTo,
 } from './data/directories.ts';
+export { adviceAboutCopy } from './status/data-copy-problems.ts';
+export { isPlainDataPath } from './options/disk-max.ts';
 export { podmanVolumePath } from './quadlet/mounts.ts';

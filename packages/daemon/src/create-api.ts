@@ -13,6 +13,7 @@ import type { UsageSampler } from '@muster/telemetry';
 import { etcdMemberIdsOn } from '@muster/updates';
 import { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
+import type { MachineDisk } from './machine-disk.ts';
 
 /** The timeout for one run of systemd-analyze. Requests stop waiting for its result sooner. */
 const lintTimeoutMs = 10_000;
@@ -21,6 +22,7 @@ const lintTimeoutMs = 10_000;
 export interface ApiComponents {
   readonly files: BundleService;
   readonly caches: MachineCaches;
+  readonly disk: MachineDisk;
   readonly health: ServerHealthComponent;
   readonly member: MembershipComponent | null;
   readonly runner: LocalExecRunner;
@@ -56,6 +58,7 @@ export function createApi(
     inspector: openInspector({ manager: config.agent.manager, env }),
     runner,
     containers,
+    disk: components.disk,
     explainer,
     meter,
     usageHistory: sampler.history,

@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events';
+import type { Agent } from '@muster/agent';
 import { linkSignals, untilAborted } from '@muster/core';
 import { measureDiskImage } from '@muster/data/machine';
 import type { MachineRecordUpdater } from '@muster/host';
@@ -33,7 +34,7 @@ export async function runMachineLoops(
   signal: AbortSignal,
 ): Promise<void> {
   const { config, running, registry, metrics, acceptance, sdNotify, log } = context;
-  const { files, member, meter, api } = services;
+  const { files, member, api } = services;
   const fatal = new AbortController();
   const fail = (error: unknown): void => fatal.abort(error);
   const stop = linkSignals([signal, fatal.signal]).signal;
@@ -45,9 +46,7 @@ export async function runMachineLoops(
   const agent = context.hasAgent ? createAgent(context, { ...services, offline, fail }) : null;
   const scheduler = config.scheduler.enabled ? createScheduler(context, services, stop) : null;
   metrics.setSources({ registry, agent: agent?.agent ?? null, offlineStart });
-  meter.units = () => agent?.agent.unitNames() ?? [];
-  const unitData = () => [...(agent?.agent.unitData() ?? [])];
-  meter.disks = () => new Map(unitData().map(([unit, data]) => [unit, measureDiskImage(data)]));
+  measureUnitsOf(agent?.agent, services);
 
   const statusLine = createStatusLine(context, { api, offlineStart });
   // A machine without an agent has no record in etcd, so nothing is published there.
@@ -94,6 +93,14 @@ export async function runMachineLoops(
     statusLine.close();
   }
   if (fatal.signal.aborted) throw fatal.signal.reason;
+}
+
+/** The meters are created before the agent, which knows the units and their data. */
+function measureUnitsOf(agent: Agent | undefined, { meter, disk }: Services): void {
+  meter.units = () => agent?.unitNames() ?? [];
+  disk.unitData = () => agent?.unitData() ?? new Map();
+  meter.disks = () =>
+    new Map([...(agent?.unitData() ?? [])].map(([unit, data]) => [unit, measureDiskImage(data)]));
 }
 
 /** Alerts about a lost majority if this machine is a server of muster's etcd. */

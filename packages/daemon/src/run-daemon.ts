@@ -25,6 +25,7 @@ import { createExecRunner } from './create-runner.ts';
 import { initialDaemonStatus } from './create-status-line.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext, DaemonOptions } from './daemon-context.ts';
+import { MachineDisk } from './machine-disk.ts';
 import { runMachineLoops } from './machine-loops.ts';
 import type { Services } from './machine-loops.ts';
 import { openEtcdRegistry } from './open-store.ts';
@@ -122,6 +123,7 @@ function createServices(
   const components = {
     files,
     caches,
+    disk: new MachineDisk(context, caches, files),
     health,
     member,
     runner,

@@ -26,7 +26,7 @@ import type { ApiComponents } from './create-api.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
 
-interface WatchOptions extends Pick<ApiComponents, 'member' | 'health'> {
+interface WatchOptions extends Pick<ApiComponents, 'member' | 'health' | 'disk'> {
   readonly api: DaemonApi;
   readonly agent: Pick<Agent, 'unitData'> | undefined;
   readonly notes: Pick<MachineNoteKeeper, 'pins'> | null;
@@ -44,7 +44,7 @@ export async function watchMachineProblems(
   const disks = {
     directories: [running.config.state, running.config.runtime],
     onProblem: (diskProblem: string | undefined) => updateMachine({ diskProblem }),
-    onChecked: () => publishDiskUse(running, updateMachine),
+    onChecked: () => publishDiskUse(running, options),
     catchUp: async () => {
       await Promise.all([
         knownStore.catchUp(),
@@ -120,10 +120,18 @@ function watchUnitData(
   return [backups.run(signal), copies.run(signal)];
 }
 
-async function publishDiskUse(running: DaemonContext['running'], update: MachineRecordUpdater) {
+async function publishDiskUse(
+  running: DaemonContext['running'],
+  { disk, updateMachine: update }: WatchOptions,
+) {
   const reserve = running.machine.capacity.reserved?.diskBytes ?? 0;
   const isBelow = (await hasLessFreeSpace(running.config.state, reserve)) || undefined;
   if (isBelow !== running.machine.isBelowDiskReserve) update({ isBelowDiskReserve: isBelow });
+
+  const limits = { maxAgeMs: 3600_000, waitMs: 0 };
+  const largestDiskPart = isBelow && (await disk.describeLargestPart(limits));
+  if (largestDiskPart !== running.machine.largestDiskPart) update({ largestDiskPart });
+
   if (running.config.agent.manager !== 'system') return;
   const diskImages = listDiskImages();
   if (!isDeepStrictEqual(diskImages, running.machine.diskImages)) update({ diskImages });

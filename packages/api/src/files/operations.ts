@@ -5,6 +5,7 @@ import type { ControlContext } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { tryMachinesInOrder } from '@muster/control/files/ask-machines';
 import type { BundleOperation } from '@muster/control/files/ask-machines';
+import { rethrowWithDiskUsage } from '@muster/control/files/full-disk-error';
 import { machinesWithBundle, rankReplicasForUpload } from '@muster/control/files/holders';
 import {
   waitForAnyReplica,
@@ -199,7 +200,9 @@ async function putBundle(request: BundleRequest) {
   }
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
   const here = (store: ServedBundles) =>
-    storeAndReplicateBundle(request, store, { manifest, files, downloads });
+    storeAndReplicateBundle(request, store, { manifest, files, downloads }).catch(
+      (error: unknown) => rethrowWithDiskUsage(request, error),
+    );
   const question: BundleOperation<BundleStoredBody> = {
     here,
     there: (client) => client.putBundle(manifest, files, { downloads, signal }),

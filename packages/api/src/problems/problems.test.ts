@@ -78,6 +78,19 @@ describe('machines', () => {
     expect(await problems()).toMatchObject([{ code: 'disk-low', machines: [idOf(1)] }]);
   });
 
+  test('a short disk names its largest part, and the command unless the machine is too old', async () => {
+    const short = { isBelowDiskReserve: true, largestDiskPart: 'Caches are largest.' } as const;
+    made.setMachine(1, { ...short, recordVersion: 24 });
+    made.setMachine(2, { isBelowDiskReserve: true, recordVersion: 23 });
+    expect(await problems()).toMatchObject([
+      {
+        why: expect.stringContaining('Caches are largest.'),
+        remedy: expect.stringContaining('musterctl disk '),
+      },
+      { remedy: expect.not.stringContaining('musterctl disk') },
+    ]);
+  });
+
   test('a nearly full disk under the data of a unit names the unit', async () => {
     const units = ['db.service'];
     made.setMachine(1, { lowDataDisks: [{ path: '/var/lib/db', lacks: 'space', units }] });

@@ -13,6 +13,7 @@ import { trafficQuery, usageQuery } from '@muster/protocol/schemas/use-schemas';
 import { StreamLimit } from '../http/stream-limit.ts';
 import { validateQuery } from '../v1/check-body.ts';
 import { defineOperations } from '../v1/define-operations.ts';
+import { diskOperations } from './disk-operations.ts';
 import { historyOperations } from './history-operations.ts';
 
 const rounds = perServer(() => new StreamLimit(20, 'requests for the use of units'));
@@ -44,6 +45,7 @@ export const usageOperations = defineOperations({
     },
   },
   ...historyOperations,
+  ...diskOperations,
   '/v1/traffic': {
     GET: {
       roles: ['reader'],

@@ -26,7 +26,12 @@ import type {
   SignedRestoreNotice,
 } from '@muster/core/recovery';
 import type { LocalTraffic } from '@muster/core/routes';
-import type { AlertTestResultBody, MachineDetailsBody } from '@muster/protocol';
+import type {
+  AlertTestResultBody,
+  DiskFreedBody,
+  DiskUsageBody,
+  MachineDetailsBody,
+} from '@muster/protocol';
 import type { ClusterAuthServices } from './cluster-access.ts';
 import type { PeerContext } from './peers.ts';
 
@@ -100,6 +105,18 @@ export interface PrometheusExporter {
   readonly render: () => Promise<string>;
 }
 
+/** The disk of this machine. It needs no etcd. */
+export interface LocalDisk {
+  measure(): Promise<DiskUsageBody>;
+  /** Removes the caches, images and bundles that nothing needs. */
+  free(): Promise<DiskFreedBody>;
+  /**
+   * Returns a sentence about the last measurement. If that is too old, it begins another, and
+   * waits up to `waitMs` for it. Never rejects.
+   */
+  describeLargestPart(limits: { maxAgeMs: number; waitMs: number }): Promise<string | undefined>;
+}
+
 /** The parts of musterd that the control plane and the handlers of the API use. */
 export interface ControlContext extends PeerContext {
   readonly units: UnitRegistry;
@@ -135,6 +152,7 @@ export interface ControlContext extends PeerContext {
   /** Deletes a copy of a unit's data on this machine. Absent if musterd does not run as root. */
   readonly removeLocalCopy?: (copy: { readonly paths: readonly string[] }) => Promise<void>;
   readonly containers?: ImageInspector;
+  readonly disk?: LocalDisk;
   /** The bundles on this machine's disk. Absent if it stores none. */
   readonly bundles?: ServedBundles;
   /** The files of the units that this machine has kept since a restore, if any. */

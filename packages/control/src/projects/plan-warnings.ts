@@ -1,6 +1,7 @@
 import {
   companionWarnings,
   holderAssignmentsOf,
+  knowsFeature,
   splitDataWarnings,
   templateOrName,
   tryParseUnitFile,
@@ -163,7 +164,7 @@ export function deletedVolumeRefusals(draft: RevisionDraft): string[] {
     );
 }
 
-/** Returns a function that says what becomes of a unit's secrets and runs when its project ends. */
+/** Returns a function that says what becomes of a unit's secrets, data and runs when its project ends. */
 function destroyedProjectWarner({ snapshot, destroyed, next }: RevisionDraft) {
   const gone = new Set(destroyed);
   const unused = [...unitsByCredential(snapshot)].filter(
@@ -176,8 +177,16 @@ function destroyedProjectWarner({ snapshot, destroyed, next }: RevisionDraft) {
     ...unused
       .filter(([, users]) => users.has(unit))
       .map(([name]) => `the secret ${name} stays: musterctl credential remove ${name}`),
+    ...dataRemovalHint(snapshot, unit),
     ...(snapshot.runs.has(unit) ? [ofRuns] : []),
   ];
+}
+
+/** Only the machine knows where the data really are, as with `DynamicUser=` or `DiskMax=`. */
+function dataRemovalHint(snapshot: RevisionDraft['snapshot'], unit: string): string[] {
+  const machine = snapshot.machines.get(snapshot.pins.get(unit)?.machine ?? '');
+  if (machine === undefined || !knowsFeature(machine, 'diskUsage')) return [];
+  return [`to delete its data afterwards, see: musterctl disk ${machine.hostname}`];
 }
 
 /** Only an undo can lack bundles. Any other client has the files, and uploads them after the plan. */

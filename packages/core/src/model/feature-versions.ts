@@ -66,6 +66,7 @@ const firstVersions = {
   closedEtcdPort: 23,
   wildcardRoutes: 23,
   routeOnly: 23,
+  diskUsage: 24,
   syncTokens: 24,
   previewVariables: 24,
   dataCopies: 24,

@@ -129,6 +129,8 @@ export interface Machine {
   readonly diskProblem?: string | undefined;
   /** The disk of the state directory has less free space than `machine.reserve.disk`. */
   readonly isBelowDiskReserve?: true | undefined;
+  /** A sentence about what uses that disk most. It is measured only while the disk is short. */
+  readonly largestDiskPart?: string | undefined;
   /** Absent if no file system with the data of units is nearly full. */
   readonly lowDataDisks?: readonly LowDataDisk[] | undefined;
   /** Absent if nothing is wrong with the backups that this machine takes. */

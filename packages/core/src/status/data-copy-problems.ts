@@ -4,6 +4,7 @@ import {
   doubtAboutPresentData,
   upgradeBeforeCopyCommands,
 } from '../data/copies.ts';
+import type { DataCopy } from '../data/copies.ts';
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import { goBackCommand, removeCopyCommand } from '../model/data-copy.ts';
 import { effectiveDataOperation } from '../model/data-operation.ts';
@@ -65,10 +66,21 @@ function upgradeLines(snapshot: ClusterSnapshot): string[] {
   return upgrade === null ? [] : [`${upgrade}.`];
 }
 
+function reasonToKeep(snapshot: ClusterSnapshot, copy: DataCopy): string | null {
+  return copy.isComplete ? doubtAboutPresentData(snapshot, copy.unit) : null;
+}
+
+/** Names the command that removes a copy, unless the copy may be the only complete one. */
+export function adviceAboutCopy(snapshot: ClusterSnapshot, copy: DataCopy): string {
+  const doubt = reasonToKeep(snapshot, copy);
+  if (doubt !== null) return `Keep it. It may be the only complete copy, because ${doubt}.`;
+  return [...upgradeLines(snapshot), `To delete it for good: ${removeCopyCommand(copy)}`].join(' ');
+}
+
 function removalSteps(snapshot: ClusterSnapshot, machine: string | undefined): string[] {
   const copies = allDataCopies(snapshot)
     .filter((copy) => copy.machine === machine && copy.bytes !== null)
-    .filter((copy) => !copy.isComplete || doubtAboutPresentData(snapshot, copy.unit) === null)
+    .filter((copy) => reasonToKeep(snapshot, copy) === null)
     .sort((a, b) => (b.bytes ?? 0) - (a.bytes ?? 0));
   const steps = copies.slice(0, maxNamedCopies).map((copy) => {
     const size = formatBytes(copy.bytes ?? 0);

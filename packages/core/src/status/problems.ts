@@ -75,6 +75,7 @@ import {
   findLowDisks,
   findStuckEtcdMaintenance,
   shutsDownAsPlanned,
+  withDiskUsage,
 } from './server-problems.ts';
 import { findLowDataDisks, findMissingInstances, findStalledStarts } from './service-problems.ts';
 import { withRestoreAdvice, withStickyServicesFirst } from './sticky-problems.ts';
@@ -132,13 +133,13 @@ const finders = {
   },
   'database-full': findFullDatabases,
   'disk-low': withCopiesOnDisk((evidence) =>
-    [findLowDisks(evidence), findLowDataDisks(evidence)].flat(),
+    [withDiskUsage(findLowDisks)(evidence), findLowDataDisks(evidence)].flat(),
   ),
   'update-stopped': findHaltedOsUpdates,
   'packages-stopped': findStoppedPackageRollouts,
   'machine-stray': findUnrestoredMachines,
   'machine-absent': findAbsentMachines,
-  'disk-unwritable': withCopiesOnDisk(findUnwritableDisks),
+  'disk-unwritable': withCopiesOnDisk(withDiskUsage(findUnwritableDisks)),
   'firewall-failing': findFailingFirewalls,
   'encryption-failing': findFailingTunnels,
   'ufw-drops-proxy': findProxiesBehindUfw,

@@ -1,4 +1,5 @@
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import { knowsFeature } from '../model/feature-versions.ts';
 import { diskBytesForBackup, isDatabaseFull, isDiskLow } from '../recovery/server-health.ts';
 import type { ServerHealth } from '../recovery/server-health.ts';
 import {
@@ -127,6 +128,21 @@ export const roomAdvice =
   'Do not delete the data of units. Old logs can go, at the price of their history: journalctl --vacuum-size=100M';
 
 const diskRemedy = `Make room on the file system of /var/lib/muster there.\n${roomAdvice}`;
+
+/** Adds the largest part of the disk, and the command that shows the others, to each problem. */
+export function withDiskUsage(find: ProblemFinder): ProblemFinder {
+  return (evidence) =>
+    [find(evidence)].flat().map((finding) => {
+      const machine = evidence.snapshot.machines.get(finding.machines?.[0] ?? '');
+      if (machine === undefined || !knowsFeature(machine, 'diskUsage')) return finding;
+      const command = `To see what uses the disk: musterctl disk ${machine.hostname}\nWith --free, it removes caches, unused images and old revisions.`;
+      return {
+        ...finding,
+        why: [finding.why ?? [], machine.largestDiskPart ?? []].flat().join('\n'),
+        remedy: [finding.remedy ?? [], command].flat().join('\n'),
+      };
+    });
+}
 
 const findLowServerDisks = inReports((health) => {
   const { hostname, member, freeBytes } = health;

@@ -43,6 +43,7 @@ export const verbs: Readonly<Record<string, () => Promise<DefineVerb>>> = {
   cordon: async () => (await import('./commands/machines/cordon.ts')).defineCordonVerb,
   uncordon: async () => (await import('./commands/machines/cordon.ts')).defineUncordonVerb,
   drain: async () => (await import('./commands/machines/drain.ts')).defineDrainVerb,
+  disk: async () => (await import('./commands/machines/disk.ts')).defineDiskVerb,
   move: async () => (await import('./commands/units/move.ts')).defineMoveVerb,
   data: async () => (await import('./commands/units/data.ts')).defineDataVerb,
   reboot: async () => (await import('./commands/machines/reboot.ts')).defineRebootVerb,

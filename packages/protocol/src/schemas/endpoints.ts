@@ -9,6 +9,7 @@ import * as changes from './change-responses.ts';
 import * as cluster from './cluster-responses.ts';
 import * as data from './data-schemas.ts';
 import * as discovery from './discovery-schemas.ts';
+import * as disks from './disk-schemas.ts';
 import * as encryption from './encryption-schemas.ts';
 import * as events from './event-schemas.ts';
 import * as firewall from './firewall-schemas.ts';
@@ -259,6 +260,11 @@ export const endpoints = {
   'GET /v1/local/use-history': { response: history.localHistoryResponse },
   'GET /v1/machines/{id}/details': { response: history.machineDetailsResponse },
   'GET /v1/local/details': { response: history.localDetailsResponse },
+  'GET /v1/machines/{id}/disk': { response: disks.diskUsageResponse },
+  'POST /v1/machines/{id}/disk/free': { response: disks.diskFreedResponse },
+  'GET /v1/local/disk': { response: disks.diskUsageResponse },
+  'POST /v1/local/disk/free': { response: disks.diskFreedResponse },
+  'DELETE /v1/old-revisions': { response: disks.expiredRevisionsResponse },
   'GET /v1/traffic': { response: use.trafficResponse },
   'GET /v1/local/traffic': { response: use.localTrafficResponse },
   'GET /v1/local/traffic/copies': { response: use.copyTrafficResponse },

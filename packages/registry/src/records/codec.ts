@@ -287,6 +287,7 @@ const machineFields: field.FieldReaderTable<Omit<Machine, 'id' | 'modRevision'>>
   hostsProblem: field.optional(field.text),
   diskProblem: field.optional(field.text),
   isBelowDiskReserve: field.trueOrAbsent,
+  largestDiskPart: field.optional(field.text),
   lowDataDisks: field.optional(
     field.objects<LowDataDisk>({ path: field.text, lacks: field.text, units: field.texts }),
   ),

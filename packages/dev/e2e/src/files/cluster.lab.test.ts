@@ -97,6 +97,18 @@ test('a unit sees earlier assets, and the undo of a version that never ran resta
   expect(await seenBySite()).toEqual(before);
 });
 
+test("disk lists each machine's revisions by project, and --free keeps what runs", async () => {
+  const before = await seenBySite();
+  const listed = await lab.sh(4, 'musterctl disk');
+  expect(listed.match(/ free, and the reserve is /g)).toHaveLength(all.length);
+  expect(listed).toMatch(/^revisions +site +[1-9]/m);
+
+  const freed = await lab.sh(4, 'musterctl disk --free');
+  expect(freed.match(/: freed /g)).toHaveLength(all.length);
+  expect(freed).toMatch(/^revisions +site +[1-9]/m);
+  expect(await seenBySite()).toEqual(before);
+});
+
 test('--atomic takes the web server back when the worker fails, unless it has Rollback=no [nightly]', async () => {
   expect(await applySite('d', 'exit 1')).toMatchObject({
     status: 1,

@@ -291,6 +291,7 @@ const latestVerbs: ReadonlySet<string> = new Set([
   'port-forward',
   'unfollow',
   'preview',
+  'disk',
 ]);
 
 /**

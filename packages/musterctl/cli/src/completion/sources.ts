@@ -132,6 +132,7 @@ export const operandCompletionSources: Readonly<
   'data backup': [[units(isPinned)]],
   'data restore': [[units(isPinned)]],
   reboot: [[machines]],
+  disk: [[machines]],
   sync: [['file']],
   backup: [['file']],
   'backup-storage set': [['file']],

@@ -103,6 +103,14 @@ export const machineHelp = {
       ['drain node-3 --dry-run', 'shows what would become of its units'],
     ],
   },
+  disk: {
+    details:
+      'It lists revisions and caches by project, the data of units, copies that were set aside, images, local backups, the undo of an update, and the journal. --free removes no data, copies, backups or logs. The revisions that it removes are gone on all machines, so "rollout undo" cannot return to them. The running revision, the last working one and the one before them stay. It exits with status 1 if a machine or a part could not be measured.',
+    examples: [
+      ['disk', 'shows what uses the disk of each machine'],
+      ['disk node-3 --free', 'makes room there, and says what it has removed'],
+    ],
+  },
   move: {
     details:
       'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. It can also be moved while it is unloaded or its machine is unreachable. With --with-data, the cluster copies its StateDirectory= and named volumes with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. If they fail there before they have written anything, they go back. That goes on if musterctl ends. Ctrl-C cancels it until the copy is verified.',

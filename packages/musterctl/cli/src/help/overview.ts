@@ -18,7 +18,7 @@ Projects, which are directories of unit files:
   env set PROJECT …  set a variable; see also env import and credential set
 Machines:
   setup HOST…        make a cluster of servers over ssh, or add to it
-  list-machines      list the machines; "top" shows the resource usage
+  list-machines      list the machines; "top" and "disk" show what they use
   drain MACHINE      move its units away; see also uncordon and reboot
   updates            show or set up rolling OS updates
 

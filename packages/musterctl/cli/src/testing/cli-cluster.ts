@@ -5,7 +5,7 @@ import path from 'node:path';
 import { createApiServer } from '@muster/api';
 import type { ApiServer } from '@muster/api';
 import { createApiClient } from '@muster/client';
-import type { BackupStreamFactory } from '@muster/control/common/context';
+import type { BackupStreamFactory, LocalDisk } from '@muster/control/common/context';
 import type { UnitInspector } from '@muster/core';
 import { TestBundleReplicas } from '../../../../api/src/testing/bundle-replicas.ts';
 import { KeptCopies } from '../../../../api/src/testing/kept-copies.ts';
@@ -64,6 +64,8 @@ export class CliCluster {
   readonly actives = new Map<string, string>();
   /** It counts after `restartServer`. */
   backups: BackupStreamFactory | null = null;
+  /** It counts after `restartServer`. */
+  disk: LocalDisk | null = null;
 
   private constructor() {
     this.dir = mkdtempSync(path.join(tmpdir(), 'muster-cli-'));
@@ -103,6 +105,7 @@ export class CliCluster {
       keptFiles: this.kept,
       bundles: this.bundleReplicas.storeOf(machineId),
       ...(this.backups === null ? {} : { backups: this.backups }),
+      ...(this.disk === null ? {} : { disk: this.disk }),
     });
   }
 
