@@ -1,11 +1,12 @@
 import { stat, statfs } from 'node:fs/promises';
 import type { LocalDisk } from '@muster/control/common/context';
 import { formatBytes, groupBy, withTimeout } from '@muster/core';
+import { bundleStoreDirectory } from '@muster/provision';
 import type { BundleService, MachineCaches } from '@muster/provision';
 import type { DaemonContext } from './daemon-context.ts';
 import { measureDiskParts } from './disk-parts.ts';
 import type { DiskPart, DiskPartSources, DiskUsage } from './disk-parts.ts';
-import { statsOrNull } from './disk-usage.ts';
+import { diskUsageOf, statsOrNull } from './disk-usage.ts';
 
 const etcdWaitMs = 3000;
 
@@ -47,11 +48,11 @@ export class MachineDisk implements LocalDisk {
   }
 
   async free() {
-    const { state } = this.#context.config;
+    const store = bundleStoreDirectory(this.#context.config.state);
     const cacheBytes = await this.#caches.free();
-    const before = await freeBytesIn(state);
+    const before = await bytesUnder(store);
     await this.#files.bundles.removeUnneeded();
-    const bundleBytes = Math.max(0, (await freeBytesIn(state)) - before);
+    const bundleBytes = Math.max(0, before - (await bytesUnder(store)));
 
     // The next measurement must not be one that has begun before.
     await this.#measuring?.catch(() => null);
@@ -102,9 +103,10 @@ export class MachineDisk implements LocalDisk {
   }
 }
 
-async function freeBytesIn(directory: string): Promise<number> {
-  const { bavail, bsize } = await statfs(directory);
-  return bavail * bsize;
+/** The slash lets du enter a directory that root has made a link. A missing one is empty. */
+async function bytesUnder(directory: string): Promise<number> {
+  const [bytes = 0] = (await diskUsageOf([`${directory}/`])).values();
+  return bytes;
 }
 
 /** Names no project or unit, because the deployers of other projects read the result. */

@@ -128,7 +128,7 @@ async function publishDiskUse(
   const isBelow = (await hasLessFreeSpace(running.config.state, reserve)) || undefined;
   if (isBelow !== running.machine.isBelowDiskReserve) update({ isBelowDiskReserve: isBelow });
 
-  const limits = { maxAgeMs: 3600_000, waitMs: 0 };
+  const limits = { maxAgeMs: 3600_000, waitMs: 1000 };
   const largestDiskPart = isBelow && (await disk.describeLargestPart(limits));
   if (largestDiskPart !== running.machine.largestDiskPart) update({ largestDiskPart });
 

@@ -129,18 +129,14 @@ export const roomAdvice =
 
 const diskRemedy = `Make room on the file system of /var/lib/muster there.\n${roomAdvice}`;
 
-/** Adds the largest part of the disk, and the command that shows the others, to each problem. */
+/** Adds the command that shows what uses the disk to the remedy of each problem. */
 export function withDiskUsage(find: ProblemFinder): ProblemFinder {
   return (evidence) =>
     [find(evidence)].flat().map((finding) => {
       const machine = evidence.snapshot.machines.get(finding.machines?.[0] ?? '');
       if (machine === undefined || !knowsFeature(machine, 'diskUsage')) return finding;
       const command = `To see what uses the disk: musterctl disk ${machine.hostname}\nWith --free, it removes caches, unused images and old revisions.`;
-      return {
-        ...finding,
-        why: [finding.why ?? [], machine.largestDiskPart ?? []].flat().join('\n'),
-        remedy: [finding.remedy ?? [], command].flat().join('\n'),
-      };
+      return { ...finding, remedy: [finding.remedy ?? [], command].flat().join('\n') };
     });
 }
 
@@ -162,7 +158,10 @@ export const findLowDisks: ProblemFinder = (evidence) => {
     const why = 'Less than machine.reserve.disk is free, so it takes no new file bundles.';
     return { subject: id, title, why, remedy: diskRemedy, machines: [id] };
   });
-  return [...servers, ...others];
+  return [...servers, ...others].map((finding) => {
+    const largest = evidence.snapshot.machines.get(finding.subject ?? '')?.largestDiskPart;
+    return largest === undefined ? finding : { ...finding, why: `${finding.why}\n${largest}` };
+  });
 };
 
 export const findFailingBackups = inReports(({ hostname, backup }) => {

@@ -121,6 +121,13 @@ test('a destroy names the secrets that no other unit uses', async () => {
   ]);
 });
 
+test('a destroy names the command that leads to the data of a sticky unit', async () => {
+  await cluster.apply({ units: [service('db', 'v1', '[X-Fleet]\nSticky=yes')] });
+  expect((await changeOf('db', { destroy: true }))?.warnings).toContainEqual(
+    expect.stringContaining('to delete its data afterwards, see: musterctl disk '),
+  );
+});
+
 test('an instance that is no longer wanted is marked although it gets a new file', async () => {
   await cluster.apply({ units: template('web', 2) });
   const units = template('web', 1, 'v2');
