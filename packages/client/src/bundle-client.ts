@@ -9,6 +9,8 @@ import type { HttpRequestSpec, TransportOptions } from './transport.ts';
 export interface BundleUploadOptions {
   /** The `downloadKey` of each URL from which the bundle was downloaded. */
   readonly downloads?: readonly string[];
+  /** For a server that forwards the upload of this project's deployer. */
+  readonly deployerOf?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -28,10 +30,12 @@ async function uploadOf(
   return isSmall ? [await collectBody(pieces)] : pieces;
 }
 
-function bundlePath(digest: Digest, rest: string, isLocal: boolean, downloads: readonly string[]) {
+function bundlePath(digest: Digest, rest: string, isLocal: boolean, upload: BundleUploadOptions) {
+  const { downloads = [], deployerOf } = upload;
   const query = [
     ...(isLocal ? ['local=true'] : []),
     ...(downloads.length > 0 ? [`downloads=${downloads.slice(0, 32).join(',')}`] : []),
+    ...(deployerOf === undefined ? [] : [`deployerOf=${deployerOf}`]),
   ];
   return `/v1/trees/${digest}${rest}${query.length > 0 ? '?' : ''}${query.join('&')}`;
 }
@@ -57,8 +61,8 @@ export function bundleClient(
       explainAge(error);
     }
   }
-  const pathOf = (digest: Digest, rest: string, downloads: readonly string[] = []): string =>
-    bundlePath(digest, rest, isPeer, downloads);
+  const pathOf = (digest: Digest, rest: string, upload: BundleUploadOptions = {}): string =>
+    bundlePath(digest, rest, isPeer, upload);
   return {
     bundles: () => call('GET /v1/trees').catch(explainAge),
     /**
@@ -98,9 +102,9 @@ export function bundleClient(
     putBundle: async (
       manifest: Manifest,
       files: BundleContentStream,
-      { downloads, signal }: BundleUploadOptions = {},
+      { signal, ...options }: BundleUploadOptions = {},
     ) => {
-      const path = pathOf(manifest.digest, '', downloads);
+      const path = pathOf(manifest.digest, '', options);
       const { collectLimitedBody } = await bodies();
       const upload = await uploadOf(transport, manifest, files);
       const answer = await collectLimitedBody(stream({ method: 'PUT', path, upload, signal }));

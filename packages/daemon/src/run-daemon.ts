@@ -1,4 +1,5 @@
 import { createAlerts } from '@muster/alerts';
+import { removeOldBundles } from '@muster/control/files/expire-revisions';
 import { runUnitCommand } from '@muster/control/runs/run-own-command';
 import type { ExecResult } from '@muster/core';
 import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';
@@ -94,6 +95,10 @@ function createServices(
     architecture: facts.architecture,
     assignments: openAssignmentFile(context),
     peers: (machine, apiUrl) => api.peers(machine, apiUrl),
+    expireRevisions: async (request) => {
+      const origin = { by: `musterd@${api.control.self.hostname}`, at: clock.now() };
+      return (await removeOldBundles(api.control, request, origin)).bundles;
+    },
   });
   const health = createServerHealth(context);
   const firewall = createFirewallController(context);

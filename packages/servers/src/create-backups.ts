@@ -32,7 +32,10 @@ interface StoreOptions {
 
 export interface BackupApiDependencies extends StoreOptions {
   readonly files: {
-    readonly bundles: Pick<BundleProvider, 'provide'> & { readonly served: ServedBundles };
+    readonly bundles: Pick<BundleProvider, 'provide'> & {
+      readonly served: ServedBundles;
+      keepForBackup(): () => void;
+    };
   };
 }
 
@@ -58,6 +61,7 @@ export function createFullBackups(
   const source: BackupBundleSource = {
     provide: (digest, signal) => bundles.provide(digest, () => undefined, signal),
     send: (...call) => bundles.served.send(...call),
+    keep: () => bundles.keepForBackup(),
   };
   const onFullBackup = trackFullBackupTime(state, health, log);
   return {

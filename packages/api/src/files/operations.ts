@@ -180,7 +180,9 @@ async function listBundles(exchange: HttpExchange, context: ControlContext) {
 
 async function putBundle(request: BundleRequest) {
   const { exchange, transfer, digest, signal, self } = request;
-  const keys = validateQuery(schemas.bundleUploadQuery, exchange.query).downloads?.split(',') ?? [];
+  const query = validateQuery(schemas.bundleUploadQuery, exchange.query);
+  const deployerOf = exchange.caller.project ?? query.deployerOf;
+  const keys = query.downloads?.split(',') ?? [];
   const downloads = scopeDownloadKeysToProject(exchange.caller.project, keys);
   // Wait for replicas before reading the body, so that a refused client has uploaded nothing.
   const snapshot = request.isLocal ? null : await waitForAnyReplica(request);
@@ -200,12 +202,12 @@ async function putBundle(request: BundleRequest) {
   }
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
   const here = (store: ServedBundles) =>
-    storeAndReplicateBundle(request, store, { manifest, files, downloads }).catch(
+    storeAndReplicateBundle({ ...request, deployerOf }, store, { manifest, files, downloads }).catch(
       (error: unknown) => rethrowWithDiskUsage(request, error),
     );
   const question: BundleOperation<BundleStoredBody> = {
     here,
-    there: (client) => client.putBundle(manifest, files, { downloads, signal }),
+    there: (client) => client.putBundle(manifest, files, { downloads, deployerOf, signal }),
     canRepeat: () => isUnread,
   };
   const stored = await (bundleReplicas === null

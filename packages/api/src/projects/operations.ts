@@ -167,8 +167,9 @@ export const projectOperations = defineOperations({
 
 async function readApplyRequest(exchange: HttpExchange, context: ControlContext) {
   const request = await readValidJson(exchange, schemas.projectApplyRequest);
+  const uploader = { ...context, signal: exchange.signal, deployerOf: exchange.caller.project };
   const mergeAssets = (merges: readonly AssetMerge[]) =>
-    storeMergedAssets({ ...context, signal: exchange.signal }, merges, exchange.budget);
+    storeMergedAssets(uploader, merges, exchange.budget);
   const writer = { ...writeContextOf(exchange, context), budget: exchange.budget, mergeAssets };
   return [writer, projectInPath(exchange), request] as const;
 }

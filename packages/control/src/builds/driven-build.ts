@@ -118,7 +118,10 @@ export class DrivenBuild {
       progress: (text: string | null) => void (this.#progress = text),
     };
     const host = serverBuildHost(this.#context, caller, reporter);
+    const inputs = job.files.map(({ digest }) => digest);
+    const hold = (isHeld: boolean) => this.#context.units.bundles.setHeld(inputs, isHeld);
     try {
+      await hold(true);
       const outputs = await runBuild({ host, reporter, project, signal }, job);
       const { revision } = (await this.#context.units.cluster()).snapshot();
       this.#result = { type: 'done', outputs, revision };
@@ -127,6 +130,7 @@ export class DrivenBuild {
     } finally {
       unlink();
       this.#end.abort('ended');
+      await hold(false).catch(() => null);
     }
   }
 

@@ -59,9 +59,10 @@ async function storeOnce(
   { manifest, pack, downloads: keys }: BundleToStore,
   signal: AbortSignal,
 ): Promise<BundleStoredBody> {
-  const storing = { ...context, signal };
+  const deployerOf = caller.deployerOf ?? undefined;
+  const storing = { ...context, signal, deployerOf };
   const budget = budgetOfCaller(context, caller);
-  const downloads = scopeDownloadKeysToProject(caller.deployerOf ?? undefined, keys);
+  const downloads = scopeDownloadKeysToProject(deployerOf, keys);
   const snapshot = await waitForAnyReplica(storing);
   const replicas = rankReplicasForUpload(snapshot, manifest.digest, context.self.machineId);
 
@@ -88,7 +89,7 @@ async function storeOnce(
     },
     there: async (client) => {
       const files = await open(await client.missingFiles(manifest, signal));
-      return client.putBundle(manifest, files, { downloads, signal });
+      return client.putBundle(manifest, files, { downloads, deployerOf, signal });
     },
     canRepeat: () => !hasBegun,
   };

@@ -28,16 +28,24 @@ export interface ExpiredRevision {
 const inodeBytes = 4_096;
 const maxAttempts = 5;
 
-/**
- * Removes the records of the bundles that nothing needs, and of those that only the oldest revisions
- * need, together with these revisions. Nothing is removed unless it frees enough. Each machine
- * deletes the files when it next makes room.
- */
+/** Like `removeOldBundles`. Each machine deletes the files when it next makes room. */
 export async function expireOldRevisions(
   context: Context,
   request: ExpiryRequest,
   origin: Origin,
 ): Promise<ExpiredRevision[]> {
+  return (await removeOldBundles(context, request, origin)).expired;
+}
+
+/**
+ * Removes the records of the bundles that nothing needs, and of those that only the oldest revisions
+ * need, together with these revisions. Nothing is removed unless it frees enough.
+ */
+export async function removeOldBundles(
+  context: Context,
+  request: ExpiryRequest,
+  origin: Origin,
+): Promise<{ expired: ExpiredRevision[]; bundles: Digest[] }> {
   const view = await context.units.cluster();
   const expired: ExpiredRevision[] = [];
   let written: Revision = 1;
@@ -55,10 +63,10 @@ export async function expireOldRevisions(
       written = Math.max(written, await context.units.projects.modRevision(project));
     }
     if (hasConflict) continue;
-    await removeUnneededBundles(context, await view.atLeast(written, viewCatchUpTimeoutMs));
-    break;
+    const after = await view.atLeast(written, viewCatchUpTimeoutMs);
+    return { expired, bundles: await removeUnneededBundles(context, after) };
   }
-  return expired;
+  return { expired, bundles: [] };
 }
 
 /** An unreadable record may name any bundle, and an older musterd applies without holding them. */
@@ -142,12 +150,12 @@ async function expire(
 async function removeUnneededBundles(
   { units, clock }: Context,
   snapshot: ClusterSnapshot,
-): Promise<void> {
-  if (!mayRemoveRecords(snapshot)) return;
+): Promise<Digest[]> {
+  if (!mayRemoveRecords(snapshot)) return [];
   const bundles = unneededBundles(snapshot, [], clock.now());
   const digests = new Set(bundles.map(({ digest }) => digest));
   const files = [...snapshot.fileRevisions].filter(([hash]) =>
     bundlesNamedIn(snapshot.files.get(hash) ?? '').some((digest) => digests.has(digest)),
   );
-  await units.bundles.remove(new Map(files), bundles);
+  return units.bundles.remove(new Map(files), bundles);
 }

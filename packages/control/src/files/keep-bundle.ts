@@ -22,6 +22,8 @@ import {
 
 export type BundleUploadContext = Pick<ControlContext, 'units' | 'clock' | 'self'> & {
   readonly signal: AbortSignal;
+  /** Set if the caller is a deployer of this project. */
+  readonly deployerOf?: string | undefined;
 };
 
 export interface BundleUpload {
@@ -49,10 +51,10 @@ export async function storeAndReplicateBundle(
   store: ServedBundles,
   upload: BundleUpload,
 ): Promise<BundleStoredBody> {
-  const { units, clock } = context;
+  const { units, clock, deployerOf } = context;
   const { digest, bytes, files } = upload.manifest;
   await addBundle(context, store, upload);
-  const record = { digest, bytes, files, isSafe: false, downloads: upload.downloads };
+  const record = { digest, bytes, files, isSafe: false, downloads: upload.downloads, deployerOf };
   const begun = clock.monotonic();
   let written = await units.bundles.note(record);
   for (;;) {
@@ -107,7 +109,7 @@ export function noBundleReplicaError(snapshot: ClusterSnapshot | null): RequestE
 }
 
 async function addBundle(
-  { self, signal }: BundleUploadContext,
+  { self, signal, deployerOf }: BundleUploadContext,
   store: ServedBundles,
   { manifest, files }: BundleUpload,
 ): Promise<void> {
@@ -117,7 +119,7 @@ async function addBundle(
     throw new RequestError('tree-missing', message);
   };
   try {
-    await store.add(manifest, open, { signal });
+    await store.add(manifest, open, { signal, deployerOf });
   } catch (cause) {
     if (!(cause instanceof FilesNoSpaceError)) throw cause;
     const message = `machine ${self.machineId} (${self.hostname}) cannot keep the files: ${cause.message}`;

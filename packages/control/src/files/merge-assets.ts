@@ -8,6 +8,7 @@ import { RequestError } from '../common/errors.ts';
 import { tryMachinesInOrder } from './ask-machines.ts';
 import { rankReplicasForUpload } from './holders.ts';
 import { noBundleReplicaError, storeAndReplicateBundle } from './keep-bundle.ts';
+import type { BundleUploadContext } from './keep-bundle.ts';
 
 /** Describes a bundle that has a unit's own files, and the assets of its earlier versions. */
 export interface AssetMerge {
@@ -27,11 +28,11 @@ export function assetMergeKey(merge: AssetMerge): string {
 
 /** Has a replica build each bundle from files that it already has, and waits for the replicas. */
 export async function storeMergedAssets(
-  context: ControlContext & { readonly signal: AbortSignal },
+  context: ControlContext & BundleUploadContext,
   merges: readonly AssetMerge[],
   budget: ProjectByteBudget | undefined,
 ): Promise<MergedAssetBundles> {
-  const { units, self, signal } = context;
+  const { units, self, signal, deployerOf } = context;
   const merged = new Map<string, Digest>();
   for (const [key, merge] of new Map(merges.map((each) => [assetMergeKey(each), each]))) {
     const snapshot = (await units.cluster()).snapshot();
@@ -48,7 +49,7 @@ export async function storeMergedAssets(
         there: (client) =>
           buildBundle(merge, budget, {
             read: (each) => client.bundleManifest(each, signal),
-            add: (manifest, files) => client.putBundle(manifest, files, { signal }),
+            add: (manifest, files) => client.putBundle(manifest, files, { signal, deployerOf }),
           }),
       },
       noBundleReplicaError(snapshot),

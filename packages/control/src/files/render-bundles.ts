@@ -2,6 +2,7 @@ import { getOrCreate, NotFoundError, templateOrName, unitFactsIn } from '@muster
 import type { ClusterSnapshot } from '@muster/core';
 import { mayHaveBundles } from '@muster/core/files';
 import type { Bundle, Digest } from '@muster/core/files';
+import { pickDefined } from '@muster/protocol';
 import type { BundleBody, BundlesBody } from '@muster/protocol';
 import { bundleDigestsOfProject, projectOwnsUnitName } from '../access/deployer-rights.ts';
 import {
@@ -10,12 +11,18 @@ import {
   machinesWithBundle,
   replicasWithBundle,
 } from './holders.ts';
+import { bundlesOfRevision } from './plan-expiry.ts';
 
 type Use = BundlesBody['trees'][number]['usedBy'][number];
 
-export function renderBundles(snapshot: ClusterSnapshot): BundlesBody {
+/** @param isVisible - selects the projects whose revisions are listed */
+export function renderBundles(
+  snapshot: ClusterSnapshot,
+  isVisible: (project: string) => boolean = () => true,
+): BundlesBody {
   const { revision, bundleReplicas, machines, hostnames, bundles } = snapshot;
   const uses = usesOf(snapshot);
+  const revisions = revisionsByBundle(snapshot, isVisible);
   return {
     revision,
     keepers: (bundleReplicas?.machines ?? []).map((machine) => ({
@@ -28,6 +35,8 @@ export function renderBundles(snapshot: ClusterSnapshot): BundlesBody {
       keepers: replicasWithBundle(snapshot, bundle.digest).map(({ id }) => id),
       machines: machinesWithBundle(snapshot, bundle.digest).length,
       usedBy: inOrder(uses.get(bundle.digest) ?? new Map<string, Use>()),
+      ...(!uses.has(bundle.digest) &&
+        pickDefined({ revisions: revisions.get(bundle.digest) }, ['revisions'])),
     })),
   };
 }
@@ -74,6 +83,19 @@ function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
   return uses;
 }
 
+function revisionsByBundle(snapshot: ClusterSnapshot, isVisible: (project: string) => boolean) {
+  const found = new Map<Digest, { project: string; number: number }[]>();
+  const stored = inOrder(snapshot.projectRevisions).flatMap((each) =>
+    [...each.values()].sort((a, b) => a.number - b.number),
+  );
+  for (const revision of stored.filter(({ project }) => isVisible(project))) {
+    const { project, number } = revision;
+    for (const digest of bundlesOfRevision(snapshot, revision))
+      getOrCreate(found, digest, () => []).push({ project, number });
+  }
+  return found;
+}
+
 function inOrder<T>(byKey: ReadonlyMap<string, T>): T[] {
   return [...byKey].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, value]) => value);
 }
@@ -93,7 +115,7 @@ export function scopeDownloadKeysToProject(
  * Lists only a project's own bundles, because a unit can mount any bundle whose digest it knows.
  */
 export function renderProjectBundles(snapshot: ClusterSnapshot, project: string): BundlesBody {
-  const all = renderBundles(snapshot);
+  const all = renderBundles(snapshot, (each) => each === project);
   const own = bundleDigestsOfProject(snapshot, project);
   const bundles = all.trees
     .filter(({ digest }) => own.has(digest))

@@ -240,7 +240,7 @@ export async function applyProject(
     await destroyDuringHold(writer, draft);
     // The revision is stored, so a hold or a secret that stays behind must not fail the apply.
     const digests = [...draft.wanted.files.values()].flatMap(bundlesNamedIn);
-    await units.bundles.release(digests).catch(() => null);
+    await units.bundles.setHeld(digests, false).catch(() => null);
     for (const each of expired)
       await units.credentials.remove(each.name, each.modRevision).catch(() => null);
     return { revision, project: name, number, hasChanges: next.isNeeded };

@@ -8,6 +8,13 @@ export class FilesUnavailableError extends MusterError {
 /** The files do not fit on the disk without using `machine.reserve.disk`, or the disk filled up. */
 export class FilesNoSpaceError extends MusterError {
   readonly code = 'files-no-space';
+  /** How much more room the files need, if that is known. */
+  readonly missingBytes: number | undefined;
+
+  constructor(message: string, options?: { cause?: unknown; missingBytes?: number }) {
+    super(message, options);
+    this.missingBytes = options?.missingBytes;
+  }
 }
 
 /** A stream or a stored file has other bytes than its manifest says. */

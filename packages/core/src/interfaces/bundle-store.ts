@@ -13,6 +13,8 @@ export interface AddBundleOptions {
   readonly signal: AbortSignal;
   /** Reports how many bytes of the bundle are on disk, including files that were there before. */
   readonly progress?: (bytes: number) => void;
+  /** The project whose deployer uploads the bundle. Only its revisions expire to make room. */
+  readonly deployerOf?: string | undefined;
 }
 
 /** The bundles on one machine's disk. It knows nothing of the cluster, and decides nothing. */

@@ -267,12 +267,13 @@ export interface BundleRegistry {
    * @throws {ConflictError} if others keep changing the records
    */
   storeTexts(files: ReadonlyMap<string, string>): Promise<readonly Digest[]>;
-  /** Ends the hold of `note` or `storeTexts`, when a revision names the bundles or a build is over. */
-  release(digests: readonly Digest[]): Promise<void>;
+  /** Sets or clears `Bundle.heldAt`. Records that are missing or change meanwhile are skipped. */
+  setHeld(digests: readonly Digest[], isHeld: boolean): Promise<void>;
   /**
    * Removes unit files, and then the records of the bundles that only they have named. It stops if
    * one of the files has been stored again, and skips the records that have changed.
    * @param files - the mod revisions, by hash
+   * @returns the bundles whose records were removed
    */
-  remove(files: ReadonlyMap<string, Revision>, bundles: readonly Bundle[]): Promise<void>;
+  remove(files: ReadonlyMap<string, Revision>, bundles: readonly Bundle[]): Promise<Digest[]>;
 }

@@ -27,7 +27,7 @@ export interface Bundle extends BundleSize {
    */
   readonly downloads: readonly string[];
   /**
-   * When an upload or an apply that has not ended yet last needed the bundle, in ms since the epoch.
+   * When an unfinished upload, build or apply last needed the bundle, in ms since the epoch.
    * For an hour from then, a full disk does not remove it, although no revision may name it.
    */
   readonly heldAt?: number | undefined;

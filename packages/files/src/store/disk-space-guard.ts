@@ -56,10 +56,12 @@ export class DiskSpaceGuard {
   async #check(need: SpaceNeeded, claimed: SpaceNeeded): Promise<void> {
     const { bavail, bsize, files, ffree } = await statfs(this.#directory);
     const reserve = this.#reserveBytes();
-    const free = Math.max(bavail * bsize - reserve - claimed.bytes, 0);
+    const room = bavail * bsize - reserve - claimed.bytes;
+    const free = Math.max(room, 0);
     if (need.bytes > free) {
       throw new FilesNoSpaceError(
         `the files need ${formatBytes(need.bytes, 'up')} in ${this.#directory}, and ${formatBytes(free, 'down')} is free beside machine.reserve.disk`,
+        { missingBytes: need.bytes - room },
       );
     }
     // Some file systems, such as btrfs, have no fixed number of inodes, and report none.

@@ -163,7 +163,8 @@ export class MemoryBundleStore implements BundleStore {
     const lacking = (): FileEntry[] =>
       selectedFiles(manifest, missing).filter(({ sha256 }) => !this.#objects.has(sha256));
     const lackingBytes = (): number => lacking().reduce((sum, { size }) => sum + size, 0);
-    if (lackingBytes() > this.roomBytes()) throw new FilesNoSpaceError('the store is full');
+    const missingBytes = lackingBytes() - this.roomBytes();
+    if (missingBytes > 0) throw new FilesNoSpaceError('the store is full', { missingBytes });
     if (lacking().length > 0) {
       const { selection, chunks } = await open(missing);
       for await (const file of received(selectedFiles(manifest, selection), chunks)) {

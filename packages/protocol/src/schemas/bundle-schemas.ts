@@ -48,6 +48,15 @@ export const bundlesResponse = snapshotResponse('Trees', {
         description: 'The destination, or the relative path that names the bundle.',
       }),
     }),
+    revisions: Type.Optional(
+      objectList(
+        'The stored revisions that name it. Absent if `usedBy` is not empty, or none does.',
+        {
+          project: Type.String(),
+          number: uint(),
+        },
+      ),
+    ),
   }),
   isChecked: Type.Optional(Type.Boolean({ description: 'True in the response to `check`.' })),
 });
@@ -97,6 +106,14 @@ const download = '([a-z0-9-]{1,63}:)?[0-9a-f]{64}';
 
 export const bundleUploadQuery = Type.Object({
   local,
+  deployerOf: Type.Optional(
+    Type.String({
+      description:
+        "A server that forwards a deployer's upload names its project. Only revisions of that project expire to make room.",
+      pattern: '^[a-z0-9-]{1,63}$',
+      fault: () => 'must be the name of a project',
+    }),
+  ),
   downloads: Type.Optional(
     Type.String({
       description:

@@ -55,6 +55,12 @@ export interface MachineBundlesOptions extends ClockAndLog {
   readonly roomBytes: () => Promise<number>;
   /** Removes caches until `isEnough`. See `MachineCaches.free`. */
   readonly freeCaches?: (isEnough: () => Promise<boolean>) => Promise<number>;
+  /** Expires old revisions if that frees enough. Returns the bundles that have lost their record. */
+  readonly expireRevisions?: (request: {
+    readonly project: string | null;
+    readonly neededBytes: number;
+    readonly arriving: Manifest;
+  }) => Promise<readonly Digest[]>;
   /** Called when `Machine.lacksRoomForTrees` changes. */
   readonly onRoom: (isLacking: boolean) => void;
   readonly observer?: BundleMetricsRecorder;

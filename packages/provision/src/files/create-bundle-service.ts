@@ -15,14 +15,17 @@ import { assignedBundles, installedBundles, mountedBundles } from './bundles-in-
 /** Manages the bundles of `Files=` on this machine's disk. */
 export type BundleService = ReturnType<typeof createBundleService>;
 
-interface BundleServiceOptions extends Pick<MachineBundlesOptions, 'architecture' | 'peers'> {
+interface BundleServiceOptions extends Pick<
+  MachineBundlesOptions,
+  'architecture' | 'peers' | 'expireRevisions'
+> {
   readonly caches: Pick<MachineCaches, 'free'>;
   readonly assignments: AssignmentDiskStore;
 }
 
 export function createBundleService(
   context: ComponentContext & { readonly registry: Registry; readonly metrics: Metrics },
-  { architecture, peers, assignments, caches }: BundleServiceOptions,
+  { assignments, caches, ...options }: BundleServiceOptions,
 ) {
   const { config, running, registry, metrics, clock, env } = context;
   const log = context.log.child({ component: 'files' });
@@ -31,11 +34,10 @@ export function createBundleService(
   const directory = bundleStoreDirectory(config.state);
   const store = openBundleStore({ directory, reserveBytes, log });
   const bundles = new LocalBundleManager({
+    ...options,
     machine: running.machine.id,
-    architecture,
     store,
     registry: registry.copies,
-    peers,
     inUse: {
       assigned: () => assignedBundles(registry.agent, assignments),
       installed: async () => installedBundles(defaultUnitDirectory(config.agent.manager, env)),

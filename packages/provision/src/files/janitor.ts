@@ -1,4 +1,4 @@
-import { Mutex, ReconcileLoop, untilAborted, getOrCreate } from '@muster/core';
+import { Mutex, ReconcileLoop, untilAborted, getOrCreate, tryOrNull } from '@muster/core';
 import { isSpareBundleCopy } from '@muster/core/files';
 import type { Digest } from '@muster/core/files';
 import type { BundleAnnouncer } from './announcer.ts';
@@ -28,6 +28,8 @@ export class BundleJanitor {
   #surveyedAt = -Infinity;
   #prunedAt = -Infinity;
   readonly #surveys = new Mutex();
+  #recorded: ReadonlySet<Digest> = new Set();
+  #backups = 0;
 
   constructor(parts: MachineBundlesOptions, announcer: BundleAnnouncer) {
     const { clock, log } = parts;
@@ -57,6 +59,27 @@ export class BundleJanitor {
       claim.open -= 1;
       claim.endedAt = this.#parts.clock.monotonic();
     }
+  }
+
+  get isBackupRunning(): boolean {
+    return this.#backups > 0;
+  }
+
+  /** Protects all bundles from removal until the returned function is called. */
+  keepForBackup(): () => void {
+    this.#backups += 1;
+    return () => void (this.#backups -= 1);
+  }
+
+  /** Ends the protection after a claim for the bundles whose record has been removed since. */
+  noteRecords(): void {
+    const bundles = tryOrNull(() => this.#parts.registry.snapshot().bundles);
+    if (bundles === null) return;
+    for (const digest of this.#recorded) {
+      if (bundles.has(digest)) continue;
+      getOrCreate(this.#claims, digest, () => ({ open: 0, endedAt: 0 })).endedAt = -Infinity;
+    }
+    this.#recorded = new Set(bundles.keys());
   }
 
   /**
@@ -171,7 +194,7 @@ export class BundleJanitor {
 
   #isClaimed(digest: Digest): boolean {
     const { open = 0, endedAt = this.#startedAt } = this.#claims.get(digest) ?? {};
-    return open > 0 || this.#parts.clock.monotonic() - endedAt < claimMs;
+    return open > 0 || this.isBackupRunning || this.#parts.clock.monotonic() - endedAt < claimMs;
   }
 
   async #verifyOne(signal: AbortSignal): Promise<void> {

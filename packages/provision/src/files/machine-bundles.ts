@@ -1,7 +1,8 @@
-import { Listeners } from '@muster/core';
+import { Listeners, tryOrNull } from '@muster/core';
 import type { Unsubscribe } from '@muster/core';
 import { FilesNoSpaceError, FilesUnavailableError } from '@muster/core/files';
 import type {
+  AddBundleOptions,
   Digest,
   Manifest,
   BundleProvider,
@@ -14,6 +15,13 @@ import { BundleReplicator } from './replicator.ts';
 import { BundleDownloader } from './bundle-fetch.ts';
 import type { ProgressCallback } from './bundle-fetch.ts';
 import type { MachineBundlesOptions } from './bundle-parts.ts';
+
+type AddCall = Parameters<BundleStore['add']>;
+
+/** What an expiry frees is an estimate, so it may take more than one. */
+const maxAddAttempts = 5;
+/** How long an add waits for a backup to end, or for the removal of records to be seen here. */
+const maxWaitMs = 20_000;
 
 /**
  * Manages the bundles of one machine: it fetches, announces, checks and removes them. Each of these
@@ -50,7 +58,9 @@ export class LocalBundleManager implements BundleProvider {
       store.onChange(() => this.#replicator.loop.kick()),
       registry.onChange(() => this.#announcer.loop.kick()),
       registry.onChange(() => this.#mayBeAvailable()),
+      registry.onChange(() => this.#janitor.noteRecords()),
     ];
+    this.#janitor.noteRecords();
     const loops = [this.#announcer.loop, this.#replicator, this.#janitor];
     await Promise.all(loops.map((loop) => loop.run(signal)));
     for (const end of ends) end();
@@ -76,6 +86,11 @@ export class LocalBundleManager implements BundleProvider {
     return this.#parts.store.touchChanged(digest, replaced);
   }
 
+  /** Keeps all bundles on the disk until the returned function is called. */
+  keepForBackup(): () => void {
+    return this.#janitor.keepForBackup();
+  }
+
   onChange(listener: () => void): Unsubscribe {
     return this.#changed.add(listener);
   }
@@ -87,7 +102,7 @@ export class LocalBundleManager implements BundleProvider {
 
   async #fetch(digest: Digest, progress: ProgressCallback, signal: AbortSignal): Promise<Manifest> {
     const { log, observer } = this.#parts;
-    const store: Pick<BundleStore, 'add'> = { add: (...call) => this.#add(...call) };
+    const store: Pick<BundleStore, 'add'> = { add: (...call) => this.#addFetched(...call) };
     const transfer = new BundleDownloader({ ...this.#parts, store }, digest, progress, signal);
     try {
       const manifest = await transfer.run();
@@ -101,31 +116,82 @@ export class LocalBundleManager implements BundleProvider {
 
   /**
    * Adds a bundle. On a full disk it frees space, and retries unless the stream was already opened.
+   * @param mayExpire - whether old revisions give way, if unneeded files and caches are not enough
    */
-  async #add(...[manifest, open, options]: Parameters<BundleStore['add']>): Promise<void> {
+  async #add([manifest, open, options]: AddCall, mayExpire: boolean): Promise<void> {
     const { store, observer } = this.#parts;
     const stream = { isOpen: false };
     const openOnce: typeof open = (missing) => {
       stream.isOpen = true;
       return open(missing);
     };
-    try {
-      await store.add(manifest, openOnce, options).catch(async (error: unknown) => {
+    for (let attempt = 1; ; attempt += 1) {
+      try {
+        return await store.add(manifest, openOnce, options);
+      } catch (error) {
         if (!(error instanceof FilesNoSpaceError)) throw error;
         // Each entry may take up to a block more than its size.
-        await this.#janitor.makeRoom(manifest.bytes + manifest.entries.length * 4096);
-        if (stream.isOpen) throw error;
-        await store.add(manifest, open, options);
-      });
-    } catch (error) {
-      if (error instanceof FilesNoSpaceError) observer?.failed('no-space');
-      throw error;
+        if (attempt === 1)
+          await this.#janitor.makeRoom(manifest.bytes + manifest.entries.length * 4096);
+        const mayRetry = !stream.isOpen && attempt < maxAddAttempts;
+        if (mayRetry && attempt === 1) continue;
+        if (mayRetry && mayExpire && (await this.#expireFor(manifest, error, options))) continue;
+        observer?.failed('no-space');
+        if (!this.#janitor.isBackupRunning) throw error;
+        const message = `${error.message}; old files cannot be removed until a backup has ended`;
+        throw new FilesNoSpaceError(message, { cause: error });
+      }
     }
   }
 
-  async #upload(...call: Parameters<BundleStore['add']>): Promise<void> {
+  /** Removes the bundles of old revisions. Returns whether there may be more room now. */
+  async #expireFor(
+    arriving: Manifest,
+    { missingBytes: neededBytes }: FilesNoSpaceError,
+    { deployerOf, signal }: AddBundleOptions,
+  ): Promise<boolean> {
+    const { expireRevisions, registry, log } = this.#parts;
+    if (expireRevisions === undefined || neededBytes === undefined) return false;
+    if (this.#janitor.isBackupRunning) {
+      if (!(await this.#waitUntil(() => !this.#janitor.isBackupRunning, signal))) return false;
+    } else {
+      const request = { project: deployerOf ?? null, neededBytes, arriving };
+      const removed = await expireRevisions(request).catch((err: unknown) => {
+        log.warn({ err }, 'cannot expire old revisions to make room');
+        return [];
+      });
+      if (removed.length === 0) return false;
+      await this.#waitUntil(
+        () => !removed.some((each) => registry.snapshot().bundles.has(each)),
+        signal,
+      );
+    }
+    await this.#janitor.makeRoom();
+    return true;
+  }
+
+  async #waitUntil(isDone: () => boolean, signal: AbortSignal): Promise<boolean> {
+    const { clock } = this.#parts;
+    const deadline = clock.monotonic() + maxWaitMs;
+    while (!isDone() && clock.monotonic() < deadline) {
+      await clock.sleep(50, signal);
+      signal.throwIfAborted();
+    }
+    return isDone();
+  }
+
+  /** Only a replica has to keep old revisions, so only a replica gains room if they expire. */
+  #addFetched(...[manifest, open, options]: AddCall): Promise<void> {
+    const { registry, machine } = this.#parts;
+    const records = tryOrNull(() => registry.snapshot());
+    const record = records?.bundles.get(manifest.digest);
+    const mayExpire = record !== undefined && records?.bundleReplicas.includes(machine) === true;
+    return this.#add([manifest, open, { ...options, deployerOf: record?.deployerOf }], mayExpire);
+  }
+
+  async #upload(...call: AddCall): Promise<void> {
     try {
-      await this.#add(...call);
+      await this.#add(call, true);
     } catch (error) {
       // Report the machine as full only if it has no room at all, not if this bundle is too large.
       const isFull = error instanceof FilesNoSpaceError && (await this.#parts.roomBytes()) <= 0;

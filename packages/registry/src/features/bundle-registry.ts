@@ -70,24 +70,32 @@ export class EtcdBundleRegistry implements BundleRegistry {
     return [...new Set(missing)];
   }
 
-  async release(digests: readonly Digest[]): Promise<void> {
+  async setHeld(digests: readonly Digest[], isHeld: boolean): Promise<void> {
     const { keys, read, write } = this.#options;
     const found = await read(digests.map((digest) => keys.tree(digest)));
     for (const digest of new Set(digests)) {
       const bundle = bundleIn(digest, found.get(keys.tree(digest)));
-      if (bundle?.heldAt === undefined) continue;
-      const released = { ...bundle, heldAt: undefined };
-      await write(recordWrite(keys.tree(digest), bundle.modRevision, released, encodeBundle));
+      const heldAt = isHeld ? this.#now() : undefined;
+      if (bundle === null || bundle.heldAt === heldAt) continue;
+      const key = keys.tree(digest);
+      await write(recordWrite(key, bundle.modRevision, { ...bundle, heldAt }, encodeBundle));
     }
   }
 
-  async remove(files: ReadonlyMap<string, Revision>, bundles: readonly Bundle[]): Promise<void> {
+  async remove(
+    files: ReadonlyMap<string, Revision>,
+    bundles: readonly Bundle[],
+  ): Promise<Digest[]> {
     const { keys, write } = this.#options;
     for (const [hash, revision] of files) {
-      if ((await write(removalWrite(keys.file(hash), revision))).type !== 'written') return;
+      if ((await write(removalWrite(keys.file(hash), revision))).type !== 'written') return [];
     }
-    for (const { digest, modRevision } of bundles)
-      await write(removalWrite(keys.tree(digest), modRevision));
+    const removed: Digest[] = [];
+    for (const { digest, modRevision } of bundles) {
+      const { type } = await write(removalWrite(keys.tree(digest), modRevision));
+      if (type === 'written') removed.push(digest);
+    }
+    return removed;
   }
 
   #now(): number {

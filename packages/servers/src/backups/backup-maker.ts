@@ -31,6 +31,8 @@ export interface BackupBundleSource {
    */
   readonly provide: (digest: Digest, signal: AbortSignal) => Promise<Manifest>;
   readonly send: BundleStore['send'];
+  /** Keeps all bundles on this machine's disk until the returned function is called. */
+  readonly keep?: () => () => void;
 }
 
 /** The member of etcd from which a backup is taken. The caller has to close `data`. */
@@ -111,12 +113,14 @@ export function createBackupStreamer(
   return async function* (files, signal) {
     const origin = await openSnapshotSource(parts);
     let snapshot: SpooledSnapshot | undefined;
+    const release = files === 'none' ? undefined : bundles.keep?.();
     try {
+      const earlier = files === 'none' ? [] : await origin.data.bundles();
       let manifest = await manifestOf(parts, origin);
       snapshot = await takeSnapshot(parts, origin, signal);
       let present: readonly Digest[] = [];
       if (files !== 'none') {
-        const found = await gatherBundles(origin.data, bundles, parts.log, signal);
+        const found = await gatherBundles(origin.data, earlier, bundles, parts.log, signal);
         if (files === 'all') assertNoneNeeded(found.missing);
         const more = found.missing.length === 0 ? {} : { missingTrees: found.missing };
         manifest = { ...manifest, parts: ['etcd', 'files'], ...more };
@@ -127,6 +131,7 @@ export function createBackupStreamer(
       const lacksBundles = manifest.missingTrees?.some(({ units }) => units.length > 0) ?? false;
       if (files !== 'none' && !lacksBundles) await onFullBackup(manifest.savedAt);
     } finally {
+      release?.();
       origin.data.close();
       await snapshot?.close();
     }
@@ -214,18 +219,20 @@ async function takeSnapshot(
 }
 
 /**
- * Fetches all bundles that the snapshot refers to. The record of a bundle stays for an hour after
- * its last use, so the records that are read right after the snapshot include all of those bundles.
+ * Fetches all bundles that the snapshot refers to. A full disk may remove a record at any time, so
+ * the records are read on both sides of the snapshot.
+ * @param earlier - the bundles that had a record right before the snapshot
  */
 async function gatherBundles(
   data: MemberDataReader,
+  earlier: readonly Digest[],
   { provide }: BackupBundleSource,
   log: Log,
   signal: AbortSignal,
 ): Promise<{ present: Digest[]; missing: MissingBundle[] }> {
   const present: Digest[] = [];
   const lost: Digest[] = [];
-  for (const digest of await data.bundles()) {
+  for (const digest of new Set([...(await data.bundles()), ...earlier])) {
     try {
       await provide(digest, signal);
       present.push(digest);

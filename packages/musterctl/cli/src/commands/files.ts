@@ -47,7 +47,10 @@ function columns(allReplicas: number, isFull: boolean): Columns<Row> {
       },
       machines: ({ machines }) => String(machines),
       'used-by': (row) => {
-        const users = usersOf(row);
+        const revisions = row.revisions?.map(
+          ({ project, number }) => `${project} revision ${number}`,
+        );
+        const users = revisions ?? usersOf(row);
         return (isFull ? users.join(', ') : shortList(users, mostUsers)) || '-';
       },
     },
