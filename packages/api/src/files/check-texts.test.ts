@@ -2,6 +2,7 @@ import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import { createKeyBuilder } from '../../../registry/src/records/keys.ts';
+import { get } from '../../../registry/src/store/store.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import { TestBundle } from '../testing/bundle-replicas.ts';
 
@@ -60,7 +61,12 @@ describe.each(ways)('through %s', (_, store) => {
     });
     const [bundle, text] = gets.map((page) => page.keys[0]);
     expect(bundle?.modRevision).toBeGreaterThan(revision);
-    expect(bundle?.modRevision).toBe(text?.createRevision);
+    // A project's apply writes the record once more, to end its hold.
+    const range = { key: keys.tree(shop.digest), end: null };
+    const then = await api.cluster.store
+      .connect('test')
+      .txn({ success: [get(range, { revision: text?.createRevision ?? 0 })] });
+    expect(then.gets[0]?.keys[0]?.modRevision).toBe(text?.createRevision);
   });
 
   test.each([

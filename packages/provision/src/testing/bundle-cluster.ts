@@ -12,7 +12,11 @@ import {
 } from '@muster/registry';
 import type { Registry, Store } from '@muster/registry';
 import { LocalBundleManager } from '../files/machine-bundles.ts';
-import type { BundleTimestampsByDigest, RemoteBundleReader } from '../files/bundle-parts.ts';
+import type {
+  BundleTimestampsByDigest,
+  MachineBundlesOptions,
+  RemoteBundleReader,
+} from '../files/bundle-parts.ts';
 
 export const [minute, hour, day] = [60_000, 3600_000, 24 * 3600_000];
 const ignore = (): void => undefined;
@@ -37,6 +41,7 @@ export class BundleCluster {
   readonly machines = new Map<string, BundleMachine>();
   /** Each stream that was sent, as `from>to`, with the files that it was asked for. */
   readonly streams: { route: string; selection: FileSelection }[] = [];
+  expireRevisions: NonNullable<MachineBundlesOptions['expireRevisions']> = async () => [];
 
   /** @param bundles - are on its disk before musterd starts */
   async add(id: string, ...bundles: readonly Manifest[]): Promise<BundleMachine> {
@@ -132,6 +137,7 @@ export class BundleMachine {
       inUse: { assigned: use('assigned'), installed: use('installed'), mounted: use('mounted') },
       notes: { load: async () => this.#notes, save: async (notes) => void (this.#notes = notes) },
       roomBytes: async () => this.store.roomBytes(),
+      expireRevisions: (request) => this.#cluster.expireRevisions(request),
       onRoom: (isLacking) => (this.lacksRoom = isLacking),
       clock,
       log,
