@@ -1,5 +1,5 @@
 import { createAlerts } from '@muster/alerts';
-import { removeOldBundles } from '@muster/control/files/expire-revisions';
+import { removeOldBundles } from '@muster/control/projects/expire-revisions';
 import { runUnitCommand } from '@muster/control/runs/run-own-command';
 import type { ExecResult } from '@muster/core';
 import { readCapacity, detectMachineInfo, readMachineFeatures } from '@muster/host';

@@ -202,9 +202,11 @@ async function putBundle(request: BundleRequest) {
   }
   const files = { selection, chunks: { [Symbol.asyncIterator]: chunks } };
   const here = (store: ServedBundles) =>
-    storeAndReplicateBundle({ ...request, deployerOf }, store, { manifest, files, downloads }).catch(
-      (error: unknown) => rethrowWithDiskUsage(request, error),
-    );
+    storeAndReplicateBundle({ ...request, deployerOf }, store, {
+      manifest,
+      files,
+      downloads,
+    }).catch((error: unknown) => rethrowWithDiskUsage(request, error));
   const question: BundleOperation<BundleStoredBody> = {
     here,
     there: (client) => client.putBundle(manifest, files, { downloads, deployerOf, signal }),

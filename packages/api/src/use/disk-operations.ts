@@ -4,7 +4,7 @@ import { assertFeatureSupported } from '@muster/control/common/assert-supported'
 import type { ControlContext, LocalDisk } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
 import { findPeerApiUrl, peerUnreachableError } from '@muster/control/common/peers';
-import { expireOldRevisions } from '@muster/control/files/expire-revisions';
+import { expireOldRevisions } from '@muster/control/projects/expire-revisions';
 import { groupBy, messageOf } from '@muster/core';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';

@@ -1,6 +1,6 @@
 import { getOrCreate, NotFoundError, templateOrName, unitFactsIn } from '@muster/core';
-import type { ClusterSnapshot } from '@muster/core';
-import { mayHaveBundles } from '@muster/core/files';
+import type { ClusterSnapshot, ProjectRevision } from '@muster/core';
+import { bundlesNamedIn, mayHaveBundles } from '@muster/core/files';
 import type { Bundle, Digest } from '@muster/core/files';
 import { pickDefined } from '@muster/protocol';
 import type { BundleBody, BundlesBody } from '@muster/protocol';
@@ -11,7 +11,6 @@ import {
   machinesWithBundle,
   replicasWithBundle,
 } from './holders.ts';
-import { bundlesOfRevision } from './plan-expiry.ts';
 
 type Use = BundlesBody['trees'][number]['usedBy'][number];
 
@@ -81,6 +80,15 @@ function usesOf(snapshot: ClusterSnapshot): Map<Digest, Map<string, Use>> {
     for (const { unit, hash } of copies.values()) note(unit, hash);
   }
   return uses;
+}
+
+/** Returns the bundles that a revision's unit files name. */
+export function bundlesOfRevision(
+  { files }: ClusterSnapshot,
+  { units }: ProjectRevision,
+): Set<Digest> {
+  const hashes = new Set([...units.values()].map(({ hash }) => hash));
+  return new Set([...hashes].flatMap((hash) => bundlesNamedIn(files.get(hash) ?? '')));
 }
 
 function revisionsByBundle(snapshot: ClusterSnapshot, isVisible: (project: string) => boolean) {

@@ -2,20 +2,12 @@ import { currentProjectRevision } from '@muster/core';
 import type { ClusterSnapshot, Project, ProjectRevision } from '@muster/core';
 import { previewsInPool } from '@muster/core/confinement';
 import { bundlesNamedIn, usedUnitFiles } from '@muster/core/files';
-import type { Bundle, Digest } from '@muster/core/files';
-import { bundlesForNextAssets } from '../projects/kept-assets.ts';
+import type { Bundle } from '@muster/core/files';
+import { bundlesOfRevision } from '../files/render-bundles.ts';
+import { bundlesForNextAssets } from './kept-assets.ts';
 
 /** A hold ends by itself after this time, because its upload or apply may have been given up. */
 const holdMs = 3_600_000;
-
-/** Returns the bundles that a revision's unit files name. */
-export function bundlesOfRevision(
-  { files }: ClusterSnapshot,
-  { units }: ProjectRevision,
-): Set<Digest> {
-  const hashes = new Set([...units.values()].map(({ hash }) => hash));
-  return new Set([...hashes].flatMap((hash) => bundlesNamedIn(files.get(hash) ?? '')));
-}
 
 /**
  * Returns the revisions that may expire to free disk space, oldest first.

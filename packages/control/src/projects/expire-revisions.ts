@@ -5,8 +5,9 @@ import type { Digest, Manifest } from '@muster/core/files';
 import { isRestorePending } from '@muster/core/recovery';
 import type { ControlContext } from '../common/context.ts';
 import { viewCatchUpTimeoutMs } from '../common/retry.ts';
-import { expiredComposeSecrets } from '../projects/expired-secrets.ts';
-import { bundlesOfRevision, expirableRevisions, unneededBundles } from './plan-expiry.ts';
+import { bundlesOfRevision } from '../files/render-bundles.ts';
+import { expiredComposeSecrets } from './expired-secrets.ts';
+import { expirableRevisions, unneededBundles } from './plan-expiry.ts';
 
 type Context = Pick<ControlContext, 'units' | 'clock' | 'bundles'>;
 

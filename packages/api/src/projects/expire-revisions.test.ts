@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
-import { expireOldRevisions } from '@muster/control/files/expire-revisions';
+import { expireOldRevisions } from '@muster/control/projects/expire-revisions';
 import { realClock } from '../../../registry/src/store/real-clock.ts';
 import { TestBundle } from '../testing/bundle-replicas.ts';
 import { ApiFixture, here } from '../testing/fixture.ts';
