@@ -37,8 +37,10 @@ prepare_qemu() {
 
 prepare_image() {
   prepare_qemu
-  make_image trixie "$DIR/base.raw"
+  make_image trixie "$DIR/base.raw" add_podman
 }
+
+add_podman() { inside "$1" apt-get -qq install --no-install-recommends podman crun netavark catatonit; }
 
 make_network() {
   ip netns add "$NETWORK"

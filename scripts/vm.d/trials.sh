@@ -4,10 +4,10 @@
 
 try_all() {
   local trial
-  (($#)) || misuse 'try needs a trial: build, clock, isolation, limits, memory, pause or use'
+  (($#)) || misuse 'try needs a trial: build, clock, image, isolation, limits, memory, pause or use'
   for trial; do
-    [[ $trial =~ ^(build|clock|isolation|limits|memory|pause|use)$ ]] || misuse "there is no trial '$trial'; there are build, clock, isolation, limits, memory, pause and use"
-    [[ $trial =~ ^(build|isolation|limits|memory|use)$ ]] || has_worker || misuse "$trial needs two machines; run 'up' without VM_COUNT"
+    [[ $trial =~ ^(build|clock|image|isolation|limits|memory|pause|use)$ ]] || misuse "there is no trial '$trial'; there are build, clock, image, isolation, limits, memory, pause and use"
+    [[ $trial =~ ^(build|image|isolation|limits|memory|use)$ ]] || has_worker || misuse "$trial needs two machines; run 'up' without VM_COUNT"
   done
   has_worker || MACHINES=(1)
   for trial; do
