@@ -38,7 +38,7 @@ beforeEach(() => {
     'units/web.container': unit('..'),
     'units/worker.container': unit('../Dockerfile'),
     Dockerfile: 'FROM debian AS base\nCOPY --link . /app\nFROM base AS web\n',
-    '.dockerignore': 'Dockerfile\n.dockerignore\n.env.test\ndocs\nlog/*\n',
+    '.dockerignore': 'Dockerfile\n.dockerignore\n.env.test\nnotes\nlog/*\n',
     '.gitignore': 'target\n',
     'log/today': '1',
     'main.rb': '1',
@@ -49,7 +49,7 @@ beforeEach(() => {
 test('units share an image, which what git or .dockerignore names does not change', async () => {
   const before = await keys();
   expect(before).toHaveLength(1);
-  write({ 'docs/a.md': 'x', '.env.test': 'KEY=1', 'target/app.jar': 'x', 'log/today': '2' });
+  write({ 'notes/a.txt': 'x', '.env.test': 'KEY=1', 'target/app.jar': 'x', 'log/today': '2' });
   write({ 'units/web.container': `${unit('..')}ReadOnly=true\n` });
   expect(await keys()).toEqual(before);
 });

@@ -172,6 +172,8 @@ const buildsByDefault = new Map([
 function assertOptionsFit(stack: string, { build, node, dockerfile }: NewOptions): void {
   if (dockerfile !== undefined && stack !== 'container')
     throw new UsageError('--dockerfile is only for "new container"');
+  if (dockerfile !== undefined && !tryOrNull(() => statSync(dockerfile))?.isFile())
+    throw new UsageError(`${dockerfile} is not a file: give --dockerfile the path of a Dockerfile`);
   if (build !== undefined && !buildsByDefault.has(stack)) {
     const stacks = [...buildsByDefault.keys()].join(', ');
     throw new UsageError(`--${build ? '' : 'no-'}build is only for ${stacks}`);
@@ -330,7 +332,7 @@ function parseNode(value: string): string {
 /** Returns the path from this folder, with slashes. */
 function parseDockerfilePath(value: string): string {
   const path = relative('.', value).replaceAll(sep, '/');
-  if (/^(?!\.\.\/)[\w./-]+$/.test(path) && tryOrNull(() => statSync(path))?.isFile()) return path;
+  if (/^(?!\.\.\/)[\w./-]+$/.test(path)) return path;
   throw new InvalidArgumentError(
     'It needs a file below this folder, without spaces in its path, such as docker/Dockerfile.',
   );
