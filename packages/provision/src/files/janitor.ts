@@ -123,6 +123,8 @@ export class BundleJanitor {
     const [before, now] = [this.#surveyedAt, clock.now()];
     this.#surveyedAt = clock.monotonic();
     const notes = await this.#currentNotes();
+    // The registry's snapshot may be ahead of its notification.
+    this.noteRecords();
     const spare = await this.#findSpare([...notes.keys()]);
     for (const [digest, note] of notes) {
       const wasClaimed = (this.#claims.get(digest)?.endedAt ?? -Infinity) > before;
@@ -133,7 +135,9 @@ export class BundleJanitor {
       if (now - (notes.get(digest)?.spareSince ?? now) >= spareMs) await this.#remove(digest);
     }
     for (const [digest, { open, endedAt }] of this.#claims) {
-      if (open === 0 && endedAt < this.#surveyedAt - claimMs) this.#claims.delete(digest);
+      // Without its entry, a bundle counts as claimed at the start of musterd.
+      const isOver = Math.max(endedAt, this.#startedAt) < this.#surveyedAt - claimMs;
+      if (open === 0 && isOver) this.#claims.delete(digest);
     }
   }
 
