@@ -74,7 +74,7 @@ function touchAll(
   registry.call('read')('ok');
   bus.call('ListUnits')('ok');
   metrics.jobEnded({ unit: 'a.service', type: 'start', result: 'done' });
-  metrics.connectionsRefused('shop', 1);
+  metrics.connectionsRefused.add('shop', 1);
   agent.passed({ ms: 1, isFailed: false });
   scheduler.leads(true);
   const counts = { units: 1, machines: 1, unplaced: 0, absent: 0, isBraked: false };

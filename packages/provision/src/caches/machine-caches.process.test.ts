@@ -102,7 +102,9 @@ test('no link is followed', async () => {
   put('data/precious', 8 * mebibyte);
   for (const link of ['shop/cache', 'shop/os-release', 'shop/home/link', 'blog'])
     fs.symlinkSync(`${top}/data`, `${top}/${build(link)}`);
-  expect((await open().list()).map(({ bytes }) => Math.round(bytes / mebibyte))).toEqual([1]);
+  expect((await open().list()).map(({ bytes }) => Math.round(Number(bytes) / mebibyte))).toEqual([
+    1,
+  ]);
   await open().free();
   expect([fs.readdirSync(`${top}/${build('shop')}`), has('data/precious')]).toEqual([[], true]);
 });

@@ -362,7 +362,7 @@ function describeChange(change: ChangeBatch['changes'][number]): string {
     case 'revision':
       return `${change.type}${what(change)}`;
     case 'audit':
-      return `audit of ${change.entries.map(({ unit }) => unit).join(' and ')}`;
+      return `audit of ${change.entries.map((each) => ('unit' in each ? each.unit : each.project)).join(' and ')}`;
     case 'corrupt':
       return `corrupt ${change.key.replace(/^\/[^/]+\//, '')}: ${change.problem}`;
   }

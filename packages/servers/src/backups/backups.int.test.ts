@@ -168,7 +168,11 @@ test('a worker names the servers, and a cluster with its own etcd has no backups
   const cluster = { prefix: '/muster', servers: ['127.0.0.1'], machine: 'w', address: null };
   const accessWith = (own: EtcdConnectionConfig | null) => {
     const membership = { ...cluster, role: 'worker', by: 'join', etcd: own } as const;
-    const bundles = { provide: () => Promise.reject(new Error('unused')), served: stores.open() };
+    const bundles = {
+      provide: () => Promise.reject(new Error('unused')),
+      served: stores.open(),
+      keepForBackup: () => ignore,
+    };
     return createFullBackups(
       { config: { membership, state: stores.folder() }, clock, log: { ...log, child: () => log } },
       { admin, registry: { revision: () => 1 }, files: { bundles } },
