@@ -38,7 +38,8 @@ const request = 'timeout 20 bash -c "cat </dev/tcp/127.0.0.1/8080"';
 const files = {
   '/root/shop/build.sh': buildScript,
   '/root/shop/web.pl': server,
-  '/root/shop/units/muster.yaml': 'project: shop\nbuild: sh build.sh\n',
+  '/root/shop/units/muster.yaml':
+    'project: shop\nbuild: sh build.sh\nunits: { shop.service: launched }\n',
   '/root/shop/units/shop.socket': '[Socket]\nListenStream=8080\n[X-Fleet]\nMinReadySec=0\n',
   '/root/shop/units/shop.service': `[Unit]\nRequires=shop.socket\nAfter=shop.socket\nStartLimitIntervalSec=0
 [Service]\nExecStart=/usr/bin/perl /srv/shop/web.pl
