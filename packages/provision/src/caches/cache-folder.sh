@@ -73,8 +73,9 @@ case $action in
   is-used) echo $state ;;
   measure)
     exec 9<&-
+    if has_mount; then echo 'it contains a mount point' >&2 && exit 1; fi
     # du fails if a file vanishes meanwhile, but prints the sum all the same.
-    if has_mount; then echo "$state 0"; else echo "$state $(du -sB1 . 2>/dev/null | cut -f 1)"; fi
+    echo "$state $(du -sB1 . | cut -f 1)"
     ;;
   empty | remove)
     if [[ $state == in-use ]]; then echo $state && exit; fi

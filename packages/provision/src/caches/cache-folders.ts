@@ -55,6 +55,10 @@ async function foldersIn(
   return folders;
 }
 
+export async function isEmptyFolder({ path }: CacheFolder): Promise<boolean> {
+  return (await namesIn(path)).length === 0;
+}
+
 async function namesIn(directory: string): Promise<string[]> {
   return (await readdir(directory).catch(nullIfMissing)) ?? [];
 }

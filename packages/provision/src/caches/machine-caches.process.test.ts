@@ -97,6 +97,22 @@ test('a cache stays while a build has its lock', async () => {
   }
 });
 
+test('a cache that du cannot measure has no size, and is still freed', async () => {
+  built('shop');
+  fs.mkdirSync(`${top}/bin`);
+  fs.writeFileSync(`${top}/bin/du`, '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+  const { PATH } = process.env;
+  process.env.PATH = `${top}/bin:${PATH}`;
+  try {
+    expect(await open().list()).toMatchObject([{ project: 'shop', bytes: null }]);
+    expect(warnings.splice(0)).toHaveLength(1);
+    await open().free();
+    expect(withCache('shop')).toEqual([]);
+  } finally {
+    process.env.PATH = PATH;
+  }
+});
+
 test('no link is followed', async () => {
   built('shop');
   put('data/precious', 8 * mebibyte);
@@ -147,6 +163,12 @@ test('the cache of a failed first build stays for an hour', async () => {
   expect(has(build('draft'))).toBe(true);
   await run(1, 65);
   expect(has(build('draft'))).toBe(false);
+});
+
+test('the folder that destroy has emptied goes, also if its project was never seen', async () => {
+  fs.mkdirSync(`${top}/${build('brief')}`, { recursive: true });
+  await run(1);
+  expect(has(build('brief'))).toBe(false);
 });
 
 test('a cache goes after 14 days without use', async () => {

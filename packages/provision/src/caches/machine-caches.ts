@@ -1,6 +1,6 @@
 import { Mutex, untilAborted } from '@muster/core';
 import type { ClockAndLog } from '@muster/core';
-import { actOnFolder, findCacheFolders } from './cache-folders.ts';
+import { actOnFolder, findCacheFolders, isEmptyFolder } from './cache-folders.ts';
 import type { CacheFolder, CacheRoots } from './cache-folders.ts';
 
 export interface MachineCache extends Omit<CacheFolder, 'usedAt'> {
@@ -60,13 +60,13 @@ export class MachineCaches {
     const caches: MachineCache[] = [];
     for (const folder of await findCacheFolders(this.#options.roots)) {
       const { kind, project, path } = folder;
+      let isInUse = false;
       try {
-        const bytes = await this.#sizeOf(folder);
-        const [state] = await actOnFolder('is-used', folder);
-        caches.push({ kind, project, path, bytes, isInUse: state === 'in-use' });
+        isInUse = (await actOnFolder('is-used', folder))[0] === 'in-use';
+        caches.push({ kind, project, path, bytes: await this.#sizeOf(folder), isInUse });
       } catch (err) {
         this.#options.log.warn({ err, path }, 'cannot measure a cache');
-        caches.push({ kind, project, path, bytes: null, isInUse: false });
+        caches.push({ kind, project, path, bytes: null, isInUse });
       }
     }
     return caches;
@@ -110,8 +110,9 @@ export class MachineCaches {
     for (const folder of await findCacheFolders(roots)) {
       const { project, usedAt } = folder;
       if (project === null) continue;
+      const isDue = this.#existing.has(project) || clock.now() - usedAt >= firstBuildMs;
       if (await projectExists(project)) existing.add(project);
-      else if (this.#existing.has(project) || clock.now() - usedAt >= firstBuildMs)
+      else if (isDue || (await isEmptyFolder(folder)))
         await this.#turns.run(() => this.#drop('remove', folder, 'its project does not exist'));
     }
     this.#existing = existing;
@@ -152,7 +153,7 @@ export class MachineCaches {
     why: (folder: CacheFolder, total: number) => Promise<string | null> | string | null,
   ): Promise<void> {
     let total = 0;
-    for (const folder of folders) total += await this.#sizeOf(folder);
+    for (const folder of folders) total += await this.#knownSizeOf(folder);
     for (const folder of folders) {
       const reason = await why(folder, total);
       if (reason !== null) total -= await this.#drop('empty', folder, reason);
@@ -176,11 +177,12 @@ export class MachineCaches {
     const { log } = this.#options;
     const { path } = folder;
     try {
-      const before = await this.#sizeOf(folder);
+      const before = await this.#knownSizeOf(folder);
       const [reply] = await actOnFolder(action, folder);
       if (reply !== 'done') return 0;
       this.#sizes.delete(path);
-      const bytes = Math.max(0, before - (action === 'empty' ? await this.#sizeOf(folder) : 0));
+      const after = action === 'empty' ? await this.#knownSizeOf(folder) : 0;
+      const bytes = Math.max(0, before - after);
       if (bytes > 0) log.info({ path, bytes, reason }, 'removed a cache');
       return bytes;
     } catch (err) {
@@ -189,12 +191,18 @@ export class MachineCaches {
     }
   }
 
+  /** A cache that cannot be measured can still be removed, and does not keep the others. */
+  #knownSizeOf(folder: CacheFolder): Promise<number> {
+    return this.#sizeOf(folder).catch(() => 0);
+  }
+
   async #sizeOf(folder: CacheFolder): Promise<number> {
     const { path, usedAt } = folder;
     const known = this.#sizes.get(path);
     if (known?.usedAt === usedAt) return known.bytes;
-    const [state, size] = await actOnFolder('measure', folder);
-    const bytes = Number(size) || 0;
+    const [state, size = ''] = await actOnFolder('measure', folder);
+    if (!/^\d+$/.test(size)) throw new Error(`du has printed no size for ${path}`);
+    const bytes = Number(size);
     if (state === 'unused') this.#sizes.set(path, { usedAt, bytes });
     return bytes;
   }
