@@ -91,9 +91,12 @@ async function measure(
 ): Promise<DiskPart[]> {
   const path = await locate(part.path);
   if (path === null) return [];
-  const excluded = part.kind === 'images' ? [`${path}/volumes`] : [];
-  const bytes = (await diskUsageOf([path], excluded)).get(path);
-  return bytes === undefined ? [] : [{ ...part, path, bytes }];
+  // While a container runs, podman has mounted the folder of the layers on itself.
+  const sizes = await (part.kind === 'images'
+    ? diskUsageOf([`${path}/overlay`, path], [`${path}/volumes`])
+    : diskUsageOf([path]));
+  const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0);
+  return sizes.has(path) ? [{ ...part, path, bytes }] : [];
 }
 
 /** Files that several projects share count for the first. What no revision names has no owner. */

@@ -21,6 +21,7 @@ async function mountPointsBelow(paths: readonly string[]): Promise<string[]> {
   return lines
     .map((line) => line.split(' ')[4] ?? '')
     .map((path) => path.replace(/\\(\d{3})/g, (_, code) => String.fromCharCode(parseInt(code, 8))))
+    .filter((mountPoint) => !paths.includes(mountPoint))
     .filter((mountPoint) => paths.some((path) => mountPoint.startsWith(`${path}/`)));
 }
 
