@@ -1,8 +1,8 @@
 import { hash } from 'node:crypto';
 import type { MachineBody } from '@muster/protocol';
 
-// A bundle has no fields for builds, so a build's output has two hashes in the list `downloads`:
-// the key under which it is looked up, and a mark of its machine's OS release.
+// A bundle has no fields for builds, so a build's output has three hashes in the list `downloads`:
+// the key under which it is looked up, a mark of its machine, and a mark of that machine's OS release.
 // The release is no part of the key, because a sync would take another key for a new commit.
 
 const hashLength = 64;
@@ -15,9 +15,19 @@ interface StoredBundle {
 export function keyAndMarks(
   key: string,
   project: string,
-  machine: Pick<MachineBody, 'release'>,
+  machine: Pick<MachineBody, 'id' | 'release'>,
+  isImage = false,
 ): string[] {
-  return [osReleaseMark(project, machine), key];
+  return [machineMark(project, machine, isImage), osReleaseMark(project, machine), key];
+}
+
+/** Says on which machine the project has been built, and so has a cache. */
+export function machineMark(
+  project: string,
+  { id }: Pick<MachineBody, 'id'>,
+  isImage = false,
+): string {
+  return hash('sha256', JSON.stringify([isImage ? 'image built on' : 'built on', project, id]));
 }
 
 /** Says on which release of the OS an output has been built. */

@@ -110,7 +110,7 @@ export async function runBuild(context: BuildContext, job: BuildJob): Promise<Bu
 /** Returns the outputs if another build has stored them all since the caller has looked. */
 async function findStoredOutputs(
   { host, project, reporter }: BuildContext,
-  { outputs, rebuild, unusableDigests }: BuildJob,
+  { outputs, rebuild, unusableDigests, image }: BuildJob,
 ): Promise<BuiltOutput[] | null> {
   if (rebuild) return null;
   const bundles = (await host.storedBundles()).filter(
@@ -122,7 +122,7 @@ async function findStoredOutputs(
   const machines = await host.machines();
   const found = outputs.flatMap(({ key }) => {
     for (const machine of machines) {
-      const downloads = keyAndMarks(key, project, machine);
+      const downloads = keyAndMarks(key, project, machine, image !== undefined);
       const bundle = bundles.find((each) => downloads.every((one) => each.downloads.includes(one)));
       if (bundle !== undefined) return { key, digest: bundle.digest, downloads, warnings: [] };
     }
@@ -221,7 +221,7 @@ async function storeOutputs(
 
   const stored: BuiltOutput[] = [];
   for (const { key, path, label, manifest } of listed) {
-    const downloads = keyAndMarks(key, project, machine);
+    const downloads = keyAndMarks(key, project, machine, image !== undefined);
     const pack: BundleToStore['pack'] = async (files) => {
       await channel.request('send', [path, ...files.map((file) => file.path)]);
       return channel.data();

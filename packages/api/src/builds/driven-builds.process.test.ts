@@ -151,7 +151,7 @@ test("a deployer neither attaches to an admin's build, nor cancels or supplies i
     expect.objectContaining({ by: 'ci', role: 'deployer', project: 'shop', from: 'builder' }),
   );
 
-  const marked = keyAndMarks(key, 'shop', {});
+  const marked = keyAndMarks(key, 'shop', { id: workerId });
   await new TestBundle({ page: 'forged' }).upload(ci, marked);
   expect(await (await follow(kim)).result).toMatchObject({ type: 'done' });
   expect(countRuns()).toBe(3);

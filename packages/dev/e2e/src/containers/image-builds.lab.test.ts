@@ -201,9 +201,17 @@ test("[nightly] a private base image is pulled with the unit's login", async () 
   expect(await page()).toBe('2');
 });
 
-test('[nightly] destroy empties the store of the builds', async () => {
+test('[nightly] disk counts the layers of the images while a container runs', async () => {
+  for (const machine of machines) {
+    const listed = await ctl(`disk ${cluster.at(machine).name}`);
+    expect(listed).toMatch(/^images +- +[\d.]+M /m);
+  }
+});
+
+test('[nightly] destroy empties the store of the builds, and its machine removes the folder', async () => {
   const contents = `find ${stores} -mindepth 2 -maxdepth 2 2>/dev/null || true`;
   expect(await onAll(contents)).not.toBe('');
   expect(await ctl('destroy --yes --project shop')).toMatch(/status 0$/);
-  await untilText(() => onAll(contents), '');
+  expect(await onAll(contents)).toBe('');
+  await untilText(() => onAll(`find ${stores} -name shop`), '', 90_000);
 });

@@ -248,7 +248,13 @@ test('SIGTERM cancels a build, and destroy cancels one whose musterctl is gone',
   expect(await sh(runs)).not.toBe('0');
   expect(await ctl('destroy --yes --project shop')).toMatch(/status 0$/);
   await untilPrinted(cluster.lab, 1, runs, '0');
+  expect(await sh('ls -A /var/cache/private/muster-build/shop 2>/dev/null || true')).toBe('');
   expect(await ctl('list-unit-files')).not.toContain('.service');
+});
+
+test("[nightly] the machine removes the folder of a destroyed project's cache", async () => {
+  const left = 'find /var/cache/private/muster-build /var/cache/muster-build -name shop';
+  await untilPrinted(cluster.lab, 1, left, '');
 });
 
 test('a failed first build names the withheld variables, and leaves no working copy', async () => {

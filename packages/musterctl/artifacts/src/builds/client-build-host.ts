@@ -14,7 +14,7 @@ import { TransferProgress } from '@muster/cli-base/output/transfer-progress';
 import { uploadBundlesThenStore } from '../files/upload-bundles.ts';
 
 /** Lets musterctl drive a builder itself. */
-function clientBuilderHost(client: ApiClient): BuilderHost {
+export function clientBuilderHost(client: ApiClient): BuilderHost {
   return {
     machines: () => client.machines(),
     buildLimits: async (project) => {

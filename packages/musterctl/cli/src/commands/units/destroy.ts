@@ -70,7 +70,7 @@ async function destroyProject(
   const limit = limitMs === null ? {} : { timeout: limitMs / 1000 };
   const request = { destroy: true, ...(forgetRuns === true && { forgetRuns }) };
   const change = { project, request, locator: nullLineMapper };
-  const { cancelBuilds } = await import('@muster/artifacts/builds/cancel-builds');
+  const { cancelBuilds, emptyCaches } = await import('@muster/artifacts/builds/remove-builds');
   const { terminal } = context;
   const cancel = (): Promise<number> => cancelBuilds(context.connect(), terminal, project);
   try {
@@ -83,6 +83,7 @@ async function destroyProject(
     return printData(terminal, output, { result: 'done', plan: null, rollout: null });
   }
   await cancel();
+  await emptyCaches(context.connect(), terminal, project);
 }
 
 /** Returns a question if `mustAsk` is set or a sticky unit runs, and otherwise null. */
