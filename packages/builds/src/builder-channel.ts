@@ -5,7 +5,7 @@ import { CommandFailedError, escapeControls } from '@muster/core';
 import type { ExecOutput } from '@muster/core';
 
 /** The requests that builder.sh knows. */
-type BuilderStep = 'prepare' | 'build' | 'list' | 'make-room' | 'send' | 'clean';
+type BuilderStep = 'prepare' | 'build' | 'list' | 'disk-size' | 'make-room' | 'send' | 'clean';
 
 /** The run has ended although a reply was due. Its result says why. */
 class BuilderEndedError extends Error {

@@ -11,6 +11,7 @@
 #   prepare               replies `done`, or `no-memory AVAILABLE` if the limit is more than that
 #   build COMMAND ARG...  replies `done`, or why not
 #   list OUTPUT           sends the entries of an output, an empty word, and its files' checksums
+#   disk-size             replies `done BYTES`
 #   make-room BYTES       removes the cache if less is free, and replies `done`
 #   send OUTPUT FILE...   sends the contents of these files
 #   clean                 removes everything, and replies `done`
@@ -197,6 +198,7 @@ while read -r step bytes; do
     prepare) prepare ;;
     build) build "${words[@]}" ;;
     list) list "${words[0]}" ;;
+    disk-size) echo "done $(($(stat --file-system --format='%b * %S' "$top")))" ;;
     make-room) make_room "${words[0]}" ;;
     send) reply_with print_contents "$work/${words[0]:-.}" "${words[@]:1}" ;;
     clean)

@@ -5,6 +5,7 @@ import {
   formatBytes,
   formatTimeSpan,
   succeeds,
+  reserveOfDisk,
 } from '@muster/core';
 import { buildCacheDirectoryOf } from '@muster/core/confinement';
 import { bundleLimits } from '@muster/core/files';
@@ -217,7 +218,9 @@ async function storeOutputs(
   // The machine may keep the files itself, and needs them once more while it sends them.
   const bytes = listed.reduce((sum, { manifest }) => sum + manifest.bytes, 0);
   const { capacity } = (await host.machines()).find(({ id }) => id === machine.id) ?? {};
-  await channel.request('make-room', [String((capacity?.reserved?.diskBytes ?? 0) + 2 * bytes)]);
+  const [, diskBytes] = await channel.request('disk-size', []);
+  const reserve = reserveOfDisk(capacity ?? {}, Number(diskBytes));
+  await channel.request('make-room', [String(reserve + 2 * bytes)]);
 
   const stored: BuiltOutput[] = [];
   for (const { key, path, label, manifest } of listed) {

@@ -493,7 +493,12 @@ export {
 
 // The meaning and the validation of unit files.
 export { defaultAvailability, maxUnavailableCount } from './options/availability.ts';
-export { allocatableOf, resourceNeedOnMachine, capacityOf } from './options/capacity.ts';
+export {
+  allocatableOf,
+  resourceNeedOnMachine,
+  capacityOf,
+  reserveOfDisk,
+} from './options/capacity.ts';
 export type { ResourceAmounts } from './options/capacity.ts';
 export {
   companionUnitNames,

@@ -1,4 +1,5 @@
 import { statfs } from 'node:fs/promises';
+import { reserveOfDisk } from '@muster/core';
 import { projectQuotaUsage, withUsageOfPool } from '@muster/control/limits/quota';
 import type { Digest } from '@muster/core/files';
 import {
@@ -22,7 +23,7 @@ export function createCaches(context: DaemonContext, podman: Podman): MachineCac
       const { blocks, bavail, bsize } = await statfs(path);
       return { bytes: blocks * bsize, freeBytes: bavail * bsize };
     },
-    reserveBytes: () => running.machine.capacity.reserved?.diskBytes ?? 0,
+    reserveBytes: (bytes) => reserveOfDisk(running.machine.capacity, bytes),
     projectExists: (project) => registry.units.projects.exists(project),
     previewRooms: (projects) => readPreviewRooms(context, projects),
     removeImages: (which) => removeImages(context, podman, which),

@@ -41,3 +41,15 @@ export function resourceNeedOnMachine(
   if (amount.type === 'count') return amount.count;
   return Math.floor((total[kind] * amount.permyriad) / 10_000);
 }
+
+/**
+ * Returns what should stay free on a disk of this size. The reserve is meant for the disk of the
+ * state directory, so a smaller disk keeps only the same share.
+ */
+export function reserveOfDisk(
+  { diskBytes, reserved }: Pick<Capacity, 'diskBytes' | 'reserved'>,
+  bytes: number,
+): number {
+  const share = Math.min(1, bytes / (diskBytes ?? bytes));
+  return Math.round((reserved?.diskBytes ?? 0) * share);
+}

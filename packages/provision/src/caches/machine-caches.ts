@@ -18,7 +18,8 @@ export interface PreviewRoom {
 export interface MachineCachesOptions extends ClockAndLog {
   readonly roots: CacheRoots;
   readonly diskOf: (path: string) => Promise<{ bytes: number; freeBytes: number }>;
-  readonly reserveBytes: () => number;
+  /** Returns what should stay free on a disk of this size. */
+  readonly reserveBytes: (diskBytes: number) => number;
   /** Asks etcd itself. Throws if it cannot tell. */
   readonly projectExists: (project: string) => Promise<boolean>;
   /** Has an entry for each of these projects that is a preview with a quota for the disk. */
@@ -143,7 +144,8 @@ export class MachineCaches {
   async #whyTooLarge({ path }: CacheFolder, total: number): Promise<string | null> {
     const { diskOf, reserveBytes } = this.#options;
     const { bytes, freeBytes } = await diskOf(path);
-    if (freeBytes < Math.max(reserveBytes(), builderReserveBytes)) return 'the space is needed';
+    if (freeBytes < Math.max(reserveBytes(bytes), builderReserveBytes))
+      return 'the space is needed';
     return total > bytes * maxShare ? 'the caches are too large' : null;
   }
 

@@ -86,10 +86,13 @@ async function runHalf(half: number) {
 beforeAll(async () => {
   const env = { ...longLease.env, MUSTER_MACHINE_RESERVE_DISK: `${reserveMiB}M` };
   cluster = await Cluster.up(1, { servers: 1, system: 'trixie', netAdmin: true, env });
+  // etcd and its backups stay on the large disk, so that only files and caches are measured.
   await sh(`systemctl stop musterd; mkdir -p /mnt/disk
     mount -t tmpfs -o size=${reserveMiB + roomMiB}M disk /mnt/disk
-    mkdir -p -m 700 /var/cache/private /mnt/disk/cache /var/lib/muster/files /mnt/disk/files
-    mount --bind /mnt/disk/files /var/lib/muster/files
+    mkdir -p -m 700 /var/cache/private /mnt/disk/cache /var/lib/muster/backups
+    tar -C /var/lib -c --exclude='muster/etcd/*' --exclude='muster/backups/*' muster | tar -C /mnt/disk -x
+    for name in etcd backups; do mount --bind /var/lib/muster/$name /mnt/disk/muster/$name; done
+    mount --rbind /mnt/disk/muster /var/lib/muster
     mount --bind /mnt/disk/cache /var/cache/private
     systemctl start musterd`);
   await cluster.settled();
