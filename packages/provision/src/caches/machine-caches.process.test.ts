@@ -102,14 +102,14 @@ test('a cache that du cannot measure has no size, and is still freed', async () 
   fs.mkdirSync(`${top}/bin`);
   fs.writeFileSync(`${top}/bin/du`, '#!/bin/sh\nexit 1\n', { mode: 0o755 });
   const { PATH } = process.env;
-  process.env.PATH = `${top}/bin:${PATH}`;
+  process.env['PATH'] = `${top}/bin:${PATH}`;
   try {
     expect(await open().list()).toMatchObject([{ project: 'shop', bytes: null }]);
     expect(warnings.splice(0)).toHaveLength(1);
     await open().free();
     expect(withCache('shop')).toEqual([]);
   } finally {
-    process.env.PATH = PATH;
+    process.env['PATH'] = PATH;
   }
 });
 
