@@ -10,6 +10,8 @@ import { sequenceIn } from '@muster/lab/testing/sequence';
 
 jest.setTimeout(600_000);
 
+// These images are built where musterctl runs. image-builds.lab.test.ts has those of a machine.
+
 const proxy = resolve(__dirname, '../../../../../units/proxy');
 const lab = new Lab(testLabName('dkf'));
 const test = sequenceIn(lab);
@@ -62,6 +64,7 @@ afterAll(() => lab.down());
 test('one build serves on two machines, after the migration of a new database', async () => {
   const migrate = 'psql "$DATABASE_URL" -v ON_ERROR_STOP=1 -f schema.sql';
   await sh(`musterctl new container --host shop.test --with postgres --migrate '${migrate}' --worker 'sh work.sh'
+    sed -i 's/^images: cluster/images: local/' units/muster.yaml
     echo 'GREETING="hello world"' >../env; musterctl env import shop ../env`);
 
   expect((await apply()).match(/^Building /gm)).toHaveLength(1);

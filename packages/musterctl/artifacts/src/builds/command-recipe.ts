@@ -12,6 +12,7 @@ import type { BuildSettings, DirectoryUnit } from '@muster/project-files';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { XFilesDigestWriter } from '../files/files-resolver.ts';
 import { FileSourceError } from '../files/local-bundle.ts';
+import { FileSourceReader } from '../files/source-reader.ts';
 import type { FileSourceOptions } from '../files/source-reader.ts';
 import type { BuildRecipe } from './build-recipe.ts';
 import { readBuildSourcesOrReport } from './build-sources.ts';
@@ -42,7 +43,8 @@ export async function readCommandRecipe(
   }
 
   // Offline, a URL gets no digest. Its line has its checksum, so the key needs no download.
-  const binder = new XFilesDigestWriter({ ...options, connect: null });
+  const offline = { ...options, connect: null };
+  const binder = new XFilesDigestWriter({ ...offline, reader: new FileSourceReader(offline) });
   const toolsText = serializeUnitFile(await binder.unit(toolsUnit(settings, null)));
   findings.problems.push(...binder.problems);
   findings.warnings.push(...binder.warnings);
