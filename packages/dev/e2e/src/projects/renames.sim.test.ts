@@ -325,6 +325,8 @@ test.each([
   const { hostname } = (await cluster.snapshot()).machines.get('m2') ?? {};
   expect(changeOf(await cluster.plan(request), 'db').warnings).toEqual([
     expect.stringMatching(`^its data (stay|are) on ${hostname},`),
-    ...('destroy' in request ? [expect.stringContaining(`musterctl disk ${hostname}`)] : []),
+    ...('destroy' in request
+      ? [`to delete its data afterwards, see: musterctl disk ${hostname}`]
+      : []),
   ]);
 });
