@@ -79,7 +79,7 @@ export class UnfitMachineError extends CommandFailedError {}
 /** Where the builder sees the sources. */
 export const sourcesMountPoint = '/srv/muster-sources';
 
-/** What no request can choose: the limits of a deployer, or root for an admin's image. */
+/** A builder's rights follow from the caller's role. No request can choose them. */
 export interface BuilderRights {
   readonly limits?: ProjectLimits;
   readonly image?: ImageBuilder | undefined;

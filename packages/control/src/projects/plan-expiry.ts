@@ -35,7 +35,7 @@ function oldRevisionsOf(snapshot: ClusterSnapshot, project: Project): ProjectRev
   stored.sort((a, b) => isDone(b) - isDone(a) || b.number - a.number);
   for (const digest of bundlesForNextAssets(snapshot, project))
     kept.add(stored.find((each) => bundlesOfRevision(snapshot, each).has(digest))?.number ?? 0);
-  // What the handover of an incomplete rollout has destroyed may not be replaced yet.
+  // An incomplete rollout may have destroyed units whose replacements do not run yet.
   const hasOpenHandover = ({ number, handovers = [], needRoom }: ProjectRevision): boolean =>
     number > (done.at(-1) ?? 0) && handovers.length + needRoom.length > 0;
   return stored.filter((each) => !kept.has(each.number) && !hasOpenHandover(each));

@@ -9,7 +9,7 @@ export interface MachineCache extends Omit<CacheFolder, 'usedAt'> {
   readonly isInUse: boolean;
 }
 
-/** What the disk images of a pool's previews leave of its quota. */
+/** The part of a pool's disk quota that the disk images of its previews do not use. */
 export interface PreviewRoom {
   readonly pool: string;
   readonly bytes: number;

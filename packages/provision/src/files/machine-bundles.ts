@@ -18,7 +18,7 @@ import type { MachineBundlesOptions } from './bundle-parts.ts';
 
 type AddCall = Parameters<BundleStore['add']>;
 
-/** What an expiry frees is an estimate, so it may take more than one. */
+/** The space that expiring revisions frees is an estimate, so an add may need several rounds. */
 const maxAddAttempts = 5;
 /** How long an add waits for a backup to end, or for the removal of records to be seen here. */
 const maxWaitMs = 20_000;

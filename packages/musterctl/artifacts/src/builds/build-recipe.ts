@@ -3,7 +3,7 @@ import type { DirectoryProblem, DirectoryUnit } from '@muster/project-files';
 import type { BuildJob } from '@muster/protocol';
 import type { LocalBundle } from '../files/local-bundle.ts';
 
-/** What has been found wrong with the inputs of a project's builds. */
+/** Problems and warnings about the inputs of a project's builds. */
 export type BuildFindings = Readonly<Record<'problems' | 'warnings', DirectoryProblem[]>>;
 
 export interface RecipeOutput {

@@ -22,7 +22,7 @@ type PathTest = (path: string, isFolder: boolean) => boolean;
 /** The sources of a build, on the disk or in a commit. */
 export interface BuildSources {
   readonly bundle: LocalBundle;
-  /** What is left out only because git ignores it. A folder ends with `/`. */
+  /** The paths that are left out only because git ignores them. A folder ends with `/`. */
   readonly ignoredByGit: ReadonlySet<string>;
   /** Returns where a `Files=` source lies in the build's output, or null if it is not built. */
   outputPathOf(folder: string, source: string): string | null;
@@ -36,7 +36,6 @@ interface SourceFolder {
   readonly isExcluded?: PathTest;
 }
 
-/** What is needed to read the inputs of a build. */
 export interface RecipeContext {
   readonly origin: FileSourceLocator;
   /** The directories of unit files. */

@@ -20,7 +20,7 @@ import type { BuildRecipe, RecipeOutput } from './build-recipe.ts';
 import { clientBuildHost, storeQuietly, terminalReporter } from './client-build-host.ts';
 import { followBuild } from './follow-build.ts';
 
-/** What the builds of a project share. */
+/** The connection and options that all builds of a project share. */
 export interface BuildCluster {
   /** The project, with the prefix of its environment. */
   readonly project: string;

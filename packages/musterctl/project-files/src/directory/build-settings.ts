@@ -3,7 +3,7 @@ import { readFileSources } from '@muster/core/files';
 import type { OptionWithLocation } from './merge-options.ts';
 import type { FileLocation, ProblemCallback } from './problems.ts';
 
-/** What `build:` and `images:` have in common. */
+/** The keys that `build:` and `images:` have in common. */
 export interface BuilderSettings {
   readonly place: FileLocation;
   /** Names of `musterctl env`, each with an optional `*` at its end. */

@@ -3,7 +3,7 @@ export interface DockerfileInstruction {
   readonly keyword: string;
   /** The leading words such as `--from=build`, without their quotes. */
   readonly flags: readonly string[];
-  /** What follows the flags, with continuation lines joined and without the bodies of heredocs. */
+  /** The text after the flags, with continuation lines joined and without heredoc bodies. */
   readonly rest: string;
   /** The line on which the instruction begins, counted from 1. */
   readonly line: number;
