@@ -26,6 +26,7 @@ export function absentMachineProblems(
       key: `${code} ${id}`,
       title: `${id} is down`,
       why: 'it is off, its musterd is stopped, or it does not reach etcd',
+      remedy: `Start ${id}, or repair its network. That loses nothing.`,
       machines: [id],
     }));
 }

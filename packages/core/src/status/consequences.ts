@@ -136,10 +136,10 @@ function withEffects(
       ? cause.title
       : `${downClause(down)}, probably because ${cause.title.replace(/^./, (c) => c.toLowerCase())}`;
   const steps = [cause, ...effects.filter(({ code }) => code === 'disk-low')].flatMap(
-    ({ remedy }) => remedy?.split('\n') ?? [],
+    ({ remedy }) => remedy.split('\n'),
   );
   const remedy = [...new Set(steps)].join('\n');
-  return { ...cause, title, why: [cause.why, ...lines].join('\n'), ...(remedy && { remedy }) };
+  return { ...cause, title, why: [cause.why, ...lines].join('\n'), remedy };
 }
 
 function hasDataOn(disk: ClusterProblem, problem: ClusterProblem): boolean {

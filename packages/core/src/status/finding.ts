@@ -83,8 +83,9 @@ export interface ProblemFinding {
   /**
    * Each line is a step, and safe steps come first. A step that loses data says so before its
    * command. A command follows a colon and ends its line, by which the web page recognizes it.
+   * Alerts carry this text too, so it never quotes a log, a secret or the output of a program.
    */
-  readonly remedy?: string;
+  readonly remedy: string;
   /** The commands to run if the machine is lost for good, or after a rollback. Alerts name them. */
   readonly recovery?: readonly string[];
   readonly units?: readonly string[];

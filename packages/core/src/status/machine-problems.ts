@@ -57,9 +57,10 @@ export const findHaltedOsUpdates: ProblemFinder = (evidence) => {
   return [...rebootsIn(evidence)].flatMap(([id, { problem, since, isLooping }]) => {
     if (problem === undefined) return [];
     const remedy = isLooping === true ? { remedy: `To go on, ${rebootLoopRemedy(id)}` } : {};
-    const common = { title: `The update has stopped at ${id}`, since, ...remedy };
+    const common = { title: `The update has stopped at ${id}`, since };
+    const repair = `Repair ${id}, and the other reboots continue.\nOr accept it as it is: musterctl uncordon ${id}`;
     if (evidence.snapshot.machines.has(id))
-      return { ...common, subject: id, machines: [id], why: problem };
+      return { ...common, subject: id, machines: [id], why: problem, remedy: repair, ...remedy };
     const absent = absence(evidence, id, waiting.get(id));
     const down = strandedServices(evidence, waiting.get(id));
     const impact = down.length === 0 ? '' : `${downClause(down)}.`;
@@ -96,6 +97,8 @@ export const findFailingFirewalls: ProblemFinder = ({ snapshot: { machines, fire
       title: `The firewall of ${machine.id} does not work`,
       impact: 'Its units may be open to anyone, or closed to new machines.',
       why,
+      remedy:
+        'Check that the machine has nftables and a current muster, and read the log there: journalctl -u musterd',
       machines: [machine.id],
     };
   });

@@ -124,7 +124,9 @@ const finders = {
     if (corrupt.length === 0) return [];
     const records = corrupt.length === 1 ? '1 record' : `${corrupt.length} records`;
     const problems = corrupt.map(({ key, problem }) => `${key}: ${problem}`);
-    return { title: `${records} in etcd cannot be read`, why: shortList(problems, 2) };
+    const remedy =
+      'If a newer musterd has written them, upgrade muster on all machines. Otherwise find out what else writes to etcd.';
+    return { title: `${records} in etcd cannot be read`, why: shortList(problems, 2), remedy };
   },
   'compaction-refused': ({ snapshot: { leader } }) => {
     if (leader?.isCompactionRefused !== true) return [];
@@ -210,6 +212,7 @@ const finders = {
         subject: group,
         title: `The rolling change of ${group} is stuck`,
         why: why ?? '',
+        remedy: `See what it waits for: musterctl explain ${group}`,
         causedBy: stuckAt?.unit ?? null,
       })),
   'sync-stopped': findStoppedSyncs,
@@ -313,7 +316,7 @@ function withConsequence(
   return {
     ...problem,
     why: joinLines(impact, problem.why, `${title}.`),
-    ...(remedy && { remedy: joinLines(problem.remedy, remedy) }),
+    remedy: joinLines(problem.remedy, remedy),
     ...(project && { project }),
   };
 }

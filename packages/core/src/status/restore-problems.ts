@@ -21,8 +21,12 @@ export const findPendingRestore: ProblemFinder = ({ snapshot: { restore, machine
     machines: missing.map(({ id }) => id),
     since: restore.at,
   };
-  if (restore.hold === 'accepted')
-    return [{ ...found, why: 'The restore is accepted, but the leader has not ended the hold.' }];
+  if (restore.hold === 'accepted') {
+    const why = 'The restore is accepted, but the leader has not ended the hold.';
+    return [
+      { ...found, why, remedy: 'If this lasts, see whether the servers are up: musterctl servers' },
+    ];
+  }
   const back = missing.length === 0 ? 'All machines are back.' : `Not back: ${names}.`;
   const why = `Units run on, but none is placed, started or stopped.\n${back}`;
   return [{ ...found, why, remedy: 'See what will happen, and confirm it: musterctl accept' }];
@@ -65,7 +69,9 @@ export const findKeptCredentials: ProblemFinder = ({ snapshot }) =>
       subject: name,
       title: `The credential ${name} is newer on ${shortList(machines, 2)} than in the backup`,
       why: `${users && `It is used there by ${users}.\n`}Other machines get ${isInBackup ? 'the old value' : 'no value'}.`,
-      remedy: adviceForKeptCredential(kept, false).join('\n'),
+      remedy:
+        adviceForKeptCredential(kept, false).join('\n') ||
+        'Check that its hosts have a certificate: musterctl routes',
       machines,
     };
   });

@@ -31,7 +31,10 @@ export const findMissingProxy: ProblemFinder = (evidence) => {
   return {
     title: `Visitors cannot reach ${shortList([...new Set(routes.map(({ host }) => host))])}, because no proxy is up`,
     why: note ?? linesOf(proxies.flatMap(({ notes }) => notes)),
-    ...(note === null && { remedy: `See why: musterctl status ${proxyUnit}` }),
+    remedy:
+      note === null
+        ? `See why: musterctl status ${proxyUnit}`
+        : 'See what the proxy lacks: musterctl routes',
     machines: proxies.map(({ machine }) => machine),
   };
 };

@@ -136,7 +136,7 @@ export function withDiskUsage(find: ProblemFinder): ProblemFinder {
       const machine = evidence.snapshot.machines.get(finding.machines?.[0] ?? '');
       if (machine === undefined || !knowsFeature(machine, 'diskUsage')) return finding;
       const command = `To see what uses the disk: musterctl disk ${machine.hostname}\nWith --free, it removes caches, unused images and old revisions.`;
-      return { ...finding, remedy: [finding.remedy ?? [], command].flat().join('\n') };
+      return { ...finding, remedy: `${finding.remedy}\n${command}` };
     });
 }
 
@@ -188,13 +188,16 @@ export function findStuckEtcdMaintenance({ snapshot, survey }: ProblemEvidence):
       const remedy = `${stoppedMemberRemedy}\nThen try again: musterctl servers maintain`;
       return [{ ...about, title, why: plan.why, remedy }];
     }
+    const unblock =
+      'It goes on by itself when the reason is gone. See the servers: musterctl servers';
     if (plan.type === 'blocked' && snapshot.serverTurn?.machine === machine) {
       const title = `The ${nouns[plan.work]} of etcd on ${name} waits, so no other server is maintained or rebooted`;
-      return [{ ...about, title, why: plan.why }];
+      return [{ ...about, title, why: plan.why, remedy: unblock }];
     }
     if (health?.due === undefined) return [];
     const title = `The ${nouns[health.due.work]} of etcd on ${name} waits`;
-    if (health.due.problem !== undefined) return [{ ...about, title, why: health.due.problem }];
+    if (health.due.problem !== undefined)
+      return [{ ...about, title, why: health.due.problem, remedy: unblock }];
     if (plan.type !== 'unconfirmed' || plan.machine !== machine) return [];
     const remedy =
       'Give the cluster three servers. Or, when stopping those units does no harm: musterctl servers maintain';

@@ -42,6 +42,8 @@ export const findStalledStarts: ProblemFinder = (evidence) => {
       subject,
       title: `${what} not come up again on ${shortList(machines, 2)}`,
       why: `It was up before, and has been starting for more than ${formatTimeSpan(stalledStartMs)}.\nIt ${progress}`,
+      remedy:
+        'If its log shows progress, as in the recovery of a database, wait. Otherwise correct the cause.',
       units,
       machines,
       since: group.reduce((at, { since }) => Math.min(at, since), Infinity),

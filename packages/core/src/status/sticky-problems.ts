@@ -37,7 +37,7 @@ export function withRestoreAdvice(
     .filter(({ code }) => code !== 'undo');
   if (steps.length === 0) return problem;
   const remedy = [
-    problem.remedy ?? 'Correct the cause that its log shows.',
+    problem.remedy,
     'Go back to other data only if the log shows that its own are damaged.',
     ...steps.map(wayBackLine),
   ];

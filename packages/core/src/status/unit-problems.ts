@@ -35,6 +35,17 @@ const verbs = {
   unknown: ['has an unknown result', 'have an unknown result'],
 } as const;
 
+const correctCause = 'Correct the cause that its log shows.';
+const remedies = {
+  failed: correctCause,
+  flapping: `${correctCause} If it has recovered, this problem ends within 10 minutes.`,
+  unhealthy: 'Correct the cause that its log shows, or its Check= if that is wrong.',
+  restarting: correctCause,
+  ended: 'If it is a job, give it Type=oneshot. Otherwise correct the cause that its log shows.',
+  unknown: 'See in its log whether it has done its work, before you run it again.',
+  refused: 'Correct its unit file, or provide what the machine lacks.',
+};
+
 /**
  * Creates a finder for the copies in one condition. Instances that fail alike share a finding.
  * @param isRefused - whether to take the copies that muster refuses, instead of all others
@@ -68,7 +79,10 @@ export function conditionProblemFinder(
         subject,
         title: `${clause(unit, units.length, verbs[condition])} on ${shortList(machines, 2)}${serviceOutcome(snapshot, group)}`,
         why: explainFailure(first) ?? '',
-        ...(condition === 'flapping' && crashLoopTexts(first)),
+        remedy: remedies[isRefused ? 'refused' : condition],
+        ...(condition === 'flapping' && {
+          why: `It is down after each crash, until it is restarted. That has happened ${first.flapping} times in 10 minutes.`,
+        }),
         ...failedRestoreAdvice(snapshot, unit, now),
         ...(hasFailedOnce && failedOnceTexts(state)),
         ...(state && cannotExecuteProgram(state) && { remedy: programRemedy(snapshot, state) }),
@@ -89,14 +103,6 @@ export function conditionProblemFinder(
         },
       };
     });
-}
-
-function crashLoopTexts({ flapping }: CopyStateWithCondition) {
-  return {
-    why: `It is down after each crash, until it is restarted. That has happened ${flapping} times in 10 minutes.`,
-    remedy:
-      'Correct the cause that its log shows. If it has recovered, this problem ends within 10 minutes.',
-  };
 }
 
 function failedOnceTexts(state: UnitState) {
@@ -149,7 +155,16 @@ export const findNewlySkippedUnits: ProblemFinder = ({
     const state = condition === 'skipped' && states.get(unit)?.get(machine);
     if (!state || assignments.get(unit)?.get(machine)?.wasUp !== true) return [];
     const [title, why] = [`${unit} is skipped on ${machine}`, describeFailedOutcome(state)];
-    return { subject: `${unit} ${machine}`, title, why, units: [unit], machines: [machine], since };
+    const remedy = 'Restore what its condition asks for on that machine, and restart it.';
+    return {
+      subject: `${unit} ${machine}`,
+      title,
+      why,
+      remedy,
+      units: [unit],
+      machines: [machine],
+      since,
+    };
   });
 
 /** Finds unplaced units. Those that wait for an absent machine or a leader are reported there. */
@@ -162,6 +177,7 @@ export const findUnplacedUnits: ProblemFinder = ({ snapshot, pending }) => {
     subject,
     title: `${clause(group[0].unit, group.length, ['has', 'have'])} no machine`,
     why: group[0].reason,
+    remedy: 'Change what it asks for, or provide a machine that can take it.',
     units: group.map(({ unit }) => unit),
   }));
 };

@@ -45,7 +45,7 @@ export class Operator {
     const problems = findClusterProblems({ snapshot, now, silentSince: null }, explainer).filter(
       ({ code, partOf }) => partOf === undefined && code !== 'data-copy-newer',
     );
-    const lines = problems.flatMap(({ remedy }) => remedy?.split('\n') ?? []);
+    const lines = problems.flatMap(({ remedy }) => remedy.split('\n'));
     for (const line of [...problems.map(({ title }) => title), ...lines])
       rig.trace.say('status', line);
 
