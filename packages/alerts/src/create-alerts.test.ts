@@ -16,6 +16,7 @@ import { createMetrics } from '../../telemetry/src/metrics.ts';
 
 jest.setTimeout(60_000);
 
+const startStep = 'Start dub-01, or repair its network. That loses nothing.';
 const secret = 'PLANTED';
 
 /** It repeats the URL in its answers, as many servers do on their error pages. */
@@ -97,7 +98,11 @@ test('a dead machine is reported by its name, even if no unit waits for it', asy
   expect(hook.got[0]).toMatchObject({ method: 'POST', type: 'application/json', user });
   const change = { key: `machine/${idOf(1)}`, code: 'machine-absent' };
   expect(hook.got.map(({ body = '' }) => JSON.parse(body))).toMatchObject([
-    { text: 'Began: dub-01 is down', open: 1, changes: [{ ...change, state: 'began' }] },
+    {
+      text: `Began: dub-01 is down\n  ${startStep}`,
+      open: 1,
+      changes: [{ ...change, state: 'began' }],
+    },
     { text: 'Ended: dub-01 is down', open: 0, changes: [{ ...change, state: 'ended' }] },
   ]);
 });
@@ -115,9 +120,8 @@ test('to forget a machine ends its problem, until it comes back and dies again',
   c.made.setMachine(1);
   await c.made.cutPower(1);
   await c.until(() => hook.got[2]);
-  expect(hook.got.map(({ body }) => body)).toEqual(
-    ['Began', 'Ended', 'Began'].map((state) => `${state}: dub-01 is down\n`),
-  );
+  const began = `Began: dub-01 is down\n  ${startStep}\n`;
+  expect(hook.got.map(({ body }) => body)).toEqual([began, 'Ended: dub-01 is down\n', began]);
 });
 
 test('a machine that the leader has never seen present is reported after its failover', async () => {
@@ -198,7 +202,9 @@ test('the text has no host name that a chat would take for markup', async () => 
   await c.client.setNotify({ webhook: hook.url, format: 'text' });
   await c.until(() => hook.got[0]);
   expect(hook.got[0]?.body).toBe(
-    `Began: db.service has failed on ${idOf(1)}, so the service is down\n`,
+    `Began: db.service has failed on ${idOf(1)}, so the service is down
+  Read its log: musterctl journal --machine ${idOf(1).slice(0, 8)} db.service
+  Correct the cause that its log shows.\n`,
   );
 });
 

@@ -1,6 +1,11 @@
 import type { SendTestAlert } from '@muster/control/common/context';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
-import { isRecoveringFromUpdate, machineDisplayNames, snapshotOrNull } from '@muster/core';
+import {
+  downServices,
+  isRecoveringFromUpdate,
+  machineDisplayNames,
+  snapshotOrNull,
+} from '@muster/core';
 import type {
   AccessRegistry,
   ClockAndLog,
@@ -144,8 +149,12 @@ async function observeProblems(
     (code !== 'packages-stopped' && isRecoveringFromUpdate(snapshot, machine, clock.now()));
   const commits = readCommitFacts(snapshot, explainer, clock.now());
   const subjects = new Map(
-    groupProblemsBySubject(problems, names, isExcused, (problem) =>
-      commits.some((facts) => isCoveredByCommit(problem, facts)),
+    groupProblemsBySubject(
+      problems,
+      names,
+      isExcused,
+      (problem) => commits.some((facts) => isCoveredByCommit(problem, facts)),
+      (units) => downServices(snapshot, units),
     ),
   );
   for (const subject of commits.map(commitSubjectOf))

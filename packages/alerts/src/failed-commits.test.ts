@@ -79,6 +79,6 @@ test.each([
   [false, 'unit-failed', 'job.service', stuck('failed')],
   [false, 'machine-absent', 'web.service', stuck('failed')],
 ])('it is %s that the commit covers %s of %s (%#)', (isCovered, code, unit, facts) => {
-  const problem = { code, key: code, title: '', why: '', units: [unit], since: 100 };
+  const problem = { code, key: code, title: '', why: '', remedy: '', units: [unit], since: 100 };
   expect(isCoveredByCommit(problem, facts)).toBe(isCovered);
 });

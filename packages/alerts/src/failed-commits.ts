@@ -61,15 +61,16 @@ export function readCommitFacts(
 /** Returns the alert of a failed commit. While a sync is at work, the last alert stays open. */
 export function commitSubjectOf({ attempt, rollout }: CommitFacts): AlertSubject | null {
   const { project, commit, phase, reason, lastFailure } = attempt;
-  const common = { key: keyOf(project), code: 'commit-failed', blockedUnits: [] };
+  const common = { key: keyOf(project), code: 'commit-failed', blockedUnits: [], down: [] };
   const failure = phase === 'failed' || phase === 'refused' ? reason : lastFailure;
   const phrase = failure && failurePhrases[failure];
   if (phrase === undefined)
     return unfinishedPhases.includes(phase)
-      ? { ...common, title: '', why: '', isExcused: true }
+      ? { ...common, title: '', why: '', remedy: '', isExcused: true }
       : null;
 
   const isOfRollout = failure === 'rollout' || failure === 'rolled-back';
+  const command = isOfRollout ? `musterctl status ${project}` : `musterctl rollout log ${project}`;
   // A fetch that fails, and a rollout that only waits, get the usual time to go on by themselves.
   const mayGoOn =
     failure === 'fetch' || (failure === 'rollout' && rollout?.stuckAt?.code !== 'failed');
@@ -78,7 +79,8 @@ export function commitSubjectOf({ attempt, rollout }: CommitFacts): AlertSubject
     commit,
     title: `Commit ${commit.slice(0, 7)} of ${project} ${phrase}`,
     why: 'The commit is not deployed.',
-    recovery: [isOfRollout ? `musterctl status ${project}` : `musterctl rollout log ${project}`],
+    remedy: `See why: ${command}`,
+    recovery: [command],
     isExcused: false,
     ...(!mayGoOn && { afterMs: failure === 'rollout' ? failedRolloutMs : 0 }),
   };

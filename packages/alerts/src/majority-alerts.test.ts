@@ -49,7 +49,8 @@ afterEach(() => {
 });
 
 const hasLeader = (): boolean => running.length >= 3;
-const texts = (): string[] => got.map(({ text }) => text);
+const texts = (): string[] => got.map(({ text }) => withoutSteps(text));
+const withoutSteps = (text: string): string => text.replaceAll(/\n {2}.*/g, '');
 const title = (n: number): string => `etcd has no majority, as seen from m${n}`;
 
 let stored = { text: '', revision: 0 };
@@ -115,7 +116,7 @@ test('one of two surviving servers tells that the majority is lost, and that it 
   expect(got).toMatchObject([
     {
       cluster: 'shop',
-      text: `Began: ${title(2)}`,
+      text: expect.stringMatching(`^Began: ${title(2)}\n  [^]*musterctl recover`),
       changes: [
         { code: 'no-majority', why: expect.stringMatching(/2 answer.*musterctl recover/s) },
       ],
@@ -180,7 +181,7 @@ test('a unit that cannot be run without etcd gets both messages afterwards', asy
   await pass(100, server);
   running = [1, 2, 3];
   await pass(100, server);
-  expect(inputs.join('')).toBe(`Began: ${title(1)}\nEnded: ${title(1)}\n`);
+  expect(withoutSteps(inputs.join(''))).toBe(`Began: ${title(1)}\nEnded: ${title(1)}\n`);
 });
 
 test('notify off removes the URL from the disk, and nothing is sent', async () => {

@@ -135,6 +135,7 @@ export class MajorityAlerts {
       state,
       ...alert,
       why: hasLeader ? '' : why,
+      ...(!hasLeader && { remedy: noMajorityRemedy }),
       at,
     };
     await this.#save({
@@ -177,7 +178,7 @@ export class MajorityAlerts {
     const end = { state: 'ended', why: '', at: Math.round(clock.now()) } as const;
     const ends = dropped
       .filter(({ key }) => !kept.has(key))
-      .map((alert) => ({ id: `${restore}.${alert.key}`, ...end, ...alert }));
+      .map((alert) => ({ id: `${restore}.${alert.key}`, ...end, ...alert, down: [] }));
     await this.#save({ ofLeader, unsent: [...unsent, ...ends] });
   }
 

@@ -1,3 +1,4 @@
+import { templateOrName } from '@muster/core';
 import type { AlertEvent, AlertState, OngoingAlert, Revision } from '@muster/core';
 import type { AlertSubject } from './subjects.ts';
 
@@ -41,21 +42,27 @@ const maxChangesAtOnce = 25;
  * Limits open problems, so that the record fits into etcd. Units may use only part of the limit.
  */
 const maxOpen = { units: 500, all: 1000 };
+/** An alert that has told of this many services is not sent again for further ones. */
+const maxDown = 10;
 
 /**
  * Whether the receiver has yet to learn of a problem. An open alert is not repeated when its symptom
- * changes. The exception is a machine for which further units begin to wait, as after it was back
- * for a moment: its first alert has said nothing of their outage, and advises nothing for their data.
+ * changes, but only when users lose more: a further service is down, or further units begin to wait
+ * for a machine, as after it was back for a moment. The first alert has no advice for those.
  * Each further commit that fails is news too.
  */
 function isNews(
-  { title, blockedUnits, commit }: AlertSubject,
+  { title, blockedUnits, down, commit }: AlertSubject,
   open: OngoingAlert | undefined,
   history: ProblemHistory | undefined,
 ): boolean {
   if (open === undefined) return true;
   if (commit !== undefined) return commit !== open.commit;
-  return title !== open.title && blockedUnits.some((unit) => !history?.reported?.units.has(unit));
+  if (title === open.title) return false;
+  // Nothing is known about the services of an alert that an older musterd has sent.
+  const told = open.down ?? down;
+  if (told.length < maxDown && down.some((service) => !told.includes(service))) return true;
+  return blockedUnits.some((unit) => !history?.reported?.units.has(unit));
 }
 
 /**
@@ -124,7 +131,7 @@ export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
   const add = (
     state: AlertEvent['state'],
     problem: OngoingAlert,
-    details: Pick<AlertEvent, 'why' | 'recovery'>,
+    details: Pick<AlertEvent, 'why' | 'remedy' | 'recovery' | 'down'>,
   ): void => {
     if (changes.length === maxChangesAtOnce) return;
     changes.push({
@@ -138,19 +145,29 @@ export function queueDueAlerts(record: AlertState, moment: Moment): AlertState {
     else open.delete(problem.key);
   };
   for (const subject of observation.subjects.values()) {
-    const { key, code, title, commit, isExcused, why, recovery } = subject;
+    const { key, code, title, commit, isExcused, why, remedy, recovery, down } = subject;
+    const told = [...new Set([...(open.get(key)?.down ?? []), ...down])].slice(0, maxDown);
     const isDue = !isExcused && (times.get(key)?.heldMs ?? 0) >= (subject.afterMs ?? afterMs);
     const hasRoom = open.has(key) || open.size < maxOpen[key.startsWith('unit/') ? 'units' : 'all'];
     if (isDue && hasRoom && isNews(subject, open.get(key), times.get(key)))
       add(
         'began',
-        { key, code, title, ...(commit && { commit }) },
-        { why, ...(recovery && { recovery }) },
+        { key, code, title, down: told, ...(commit && { commit }) },
+        { why, remedy, down: down.slice(0, maxDown), ...(recovery && { recovery }) },
       );
   }
   for (const problem of record.open)
-    if ((times.get(problem.key)?.goneMs ?? 0) >= endAfterMs) add('ended', problem, { why: '' });
+    if ((times.get(problem.key)?.goneMs ?? 0) >= endAfterMs)
+      add('ended', problem, { why: '', down: stillDown(problem, observation) });
   return changes.length === 0 ? record : enqueue({ ...record, open: [...open.values()] }, changes);
+}
+
+/** Returns the services of an alert that are down in another problem. */
+function stillDown({ key, down = [] }: OngoingAlert, { subjects }: ProblemSnapshot): string[] {
+  const all = new Set([...subjects.values()].flatMap((subject) => subject.down));
+  return [...all]
+    .filter((service) => down.includes(service) || key === `unit/${templateOrName(service)}`)
+    .slice(0, maxDown);
 }
 
 /** Adds changes to the queue, and drops the oldest if it is full. */

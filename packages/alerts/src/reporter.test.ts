@@ -63,6 +63,7 @@ class Leaders {
       key: `${code} ${title}`,
       title,
       why: '',
+      remedy: 'Repair it.',
       units: [`${title}.service`],
       machines: ['m'],
     }));
@@ -71,7 +72,7 @@ class Leaders {
 
   loseMachine(title: string, units: readonly string[], seconds: number): Promise<void> {
     const problem = { code: 'machine-absent', key: 'machine-absent m', why: '', machines: ['m'] };
-    return this.#observeFor([{ ...problem, title, units }], seconds);
+    return this.#observeFor([{ ...problem, title, units, remedy: 'Start it.' }], seconds);
   }
 
   #observeFor(problems: Problems, seconds: number): Promise<void> {

@@ -35,7 +35,7 @@ test.each([400, 413])(
     const lines: string[] = [];
     const respond: Respond = (body) => {
       if (body.length > 300) return [status];
-      lines.push(...body.trim().split('\n'));
+      lines.push(...(body.match(/^Began.*/gm) ?? []));
       return [200];
     };
     let record: AlertState = { ...emptyAlertState, unsent, dropped: 0 };
@@ -70,11 +70,11 @@ test.each(['chat', 'json'] as const)(
     const burst = Array.from({ length: 3 }, () => structuredClone(unsent)).flat();
     const about = { key: 'machine/1', code: 'machine-absent', title: 'node-1 is down' };
     const machine = { ...about, id: '2.1', state: 'began' as const, why: '', at: 0 };
-    const record = { ...emptyAlertState, unsent: [...burst, machine] };
+    const record = { ...emptyAlertState, unsent: [...burst, { ...machine, remedy: 'Start it.' }] };
     const message: string = JSON.parse(formatAlertBody('c'.repeat(36), record, format)).text;
     expect(message.length).toBeLessThanOrEqual(2000);
     expect(message).toMatch(
-      /has failed\nBegan: node-1 is down\nAnd \d+ more: see musterctl status$/,
+      /has failed\nBegan: node-1 is down\n  Start it\.\nAnd \d+ more: see musterctl status$/,
     );
   },
 );

@@ -1,6 +1,6 @@
 import { httpRequestOnce } from '@muster/client';
 import type { UnitCommandRequest } from '@muster/control/runs/run-own-command';
-import { messageOf } from '@muster/core';
+import { messageOf, shortList } from '@muster/core';
 import type {
   AlertEvent,
   AlertState,
@@ -8,6 +8,7 @@ import type {
   ExecResult,
   NotifySettings,
 } from '@muster/core';
+import { statusStep } from './next-steps.ts';
 import type { DeliveryResult } from './plan-changes.ts';
 
 export interface AlertSenderOptions {
@@ -149,36 +150,41 @@ export function formatAlertBody(
   return `${format === 'text' ? text : JSON.stringify(body)}\n`;
 }
 
-/** In a burst, lines about units and deploys are left out first, so that they hide no dead machine. */
+/**
+ * In a burst, lines about units and deploys are left out first, so that they hide no dead machine.
+ * The steps of the first problem always stay. Those of others get the room that the titles leave.
+ */
 function textOf({ unsent, dropped }: AlertState, maxLength: number): string {
   const isUnit = ({ key }: AlertEvent): number => Number(/^(unit|deploy)\//.test(key));
-  let length = 0;
-  const shown = new Set(
-    unsent
-      .toSorted((a, b) => isUnit(a) - isUnit(b))
-      .filter((change) => (length += changeText(change).length + 1) <= maxLength),
-  );
-  const lines = unsent.filter((change) => shown.has(change)).map(changeText);
+  const ranked = unsent.toSorted((a, b) => isUnit(a) - isUnit(b));
+  const first = ranked.find(({ state }) => state === 'began');
+  const texts = new Map<AlertEvent, string>();
+  let room = maxLength;
+  const add = (change: AlertEvent, text: string): boolean => {
+    if (text.length >= room) return false;
+    room -= text.length + 1;
+    texts.set(change, (texts.get(change) ?? '') + text);
+    return true;
+  };
+  if (first !== undefined) add(first, headlineOf(first) + stepsOf(first));
+  const others = ranked.filter((change) => !texts.has(change) && add(change, headlineOf(change)));
+  const bare = others.filter((change) => change.state === 'began' && !add(change, stepsOf(change)));
+
+  const lines = unsent.flatMap((change) => texts.get(change) ?? []);
   const more = dropped + unsent.length - lines.length;
-  return [...lines, ...(more > 0 ? [`And ${more} more: see musterctl status`] : [])].join('\n');
+  if (more > 0) lines.push(`And ${more} more: see musterctl status`);
+  else if (bare.length > 0) lines.push(statusStep);
+  return lines.join('\n');
 }
 
-function changeText({ state, code, title, recovery }: AlertEvent): string {
+function headlineOf({ state, code, title, down = [] }: AlertEvent): string {
   if (code === 'deployed') return `Deployed: ${title}`;
-  const headline = `${state === 'began' ? 'Began' : 'Ended'}: ${title}`;
-  if (recovery === undefined) return headline;
-  if (code === 'commit-failed') return `${headline}\n  See why: ${recovery.join('; ')}`;
-  const caption =
-    code === 'packages-stopped'
-      ? ['Check that it was taken back, and continue without the bad package:']
-      : lostMachineCaption(recovery);
-  return [headline, ...caption, ...recovery].join('\n  ');
+  if (state === 'began') return `Began: ${title}`;
+  if (down.length === 0) return `Ended: ${title}`;
+  const clause = `${shortList(down)} ${down.length === 1 ? 'is' : 'are'} still down`;
+  return `Ended: ${title}\n  But ${clause}, for another reason: musterctl status`;
 }
 
-/** The lines of `recovery` are commands, or comments that say what a command costs. */
-function lostMachineCaption(recovery: readonly string[]): string[] {
-  const safeStep = 'Start the machine, or repair its network. That loses nothing.';
-  return recovery.every((line) => line.startsWith('#'))
-    ? [safeStep]
-    : [safeStep, 'Only if it is lost for good, make sure that it is off, and run:'];
+function stepsOf({ remedy = statusStep }: AlertEvent): string {
+  return `\n${remedy}`.replaceAll('\n', '\n  ');
 }

@@ -1,12 +1,15 @@
 import { templateOf } from '@muster/core';
 import type { clusterProblemsOf, OngoingAlert } from '@muster/core';
 import type { ServerSurvey } from '@muster/core/recovery';
+import { nextStepsOf } from './next-steps.ts';
 
 export type ClusterProblem = ReturnType<typeof clusterProblemsOf>[number];
 
 /** The subject of an alert: a machine, a template or anything else that has a problem. */
 export interface AlertSubject extends OngoingAlert {
   readonly why: string;
+  readonly remedy: string;
+  readonly down: readonly string[];
   readonly recovery?: readonly string[];
   /** True if the problem is expected, as while its machines reboot. The alert neither begins nor ends. */
   readonly isExcused: boolean;
@@ -29,12 +32,14 @@ const maxCommands = 8;
  * no consequence.
  * @param names - validated host names, by machine id
  * @param isCovered - whether another alert takes the place of the problem's own
+ * @param downAmong - returns the services among some units that are down
  */
 export function groupProblemsBySubject(
   problems: readonly ClusterProblem[],
   names: ReadonlyMap<string, string>,
   isExcused: (machine: string, code: string) => boolean,
   isCovered: (problem: ClusterProblem) => boolean = () => false,
+  downAmong: (units: readonly string[]) => readonly string[] = () => [],
 ): ReadonlyMap<string, AlertSubject> {
   const named = (text: string): string =>
     text.replaceAll(/\b[\da-f]{32}\b/g, (id) => names.get(id) ?? id);
@@ -57,6 +62,8 @@ export function groupProblemsBySubject(
         .replaceAll(/[^\w .,:@*/\\'()[\]-]/g, '?')
         .slice(0, maxLength.title),
       why: named(problem.why).slice(0, maxLength.why),
+      remedy: nextStepsOf(problem, names),
+      down: downAmong(units),
       ...(recovery.length > 0 && { recovery }),
       isExcused:
         isCovered(problem) ||

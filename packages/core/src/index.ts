@@ -604,6 +604,8 @@ export { processActivityOf, isActive, isDown } from './status/activity.ts';
 export type { ActiveAndSubState } from './status/activity.ts';
 export { missingSetupOf } from './status/checklist.ts';
 export { isLongLivedToken, tokenInUseMs } from './status/expiry-problems.ts';
+export { detailsHintOf } from './status/details-hint.ts';
+export { downServices } from './status/service-impact.ts';
 export { clusterProblemCodes, clusterProblemsOf, compactionRemedy } from './status/problems.ts';
 export type { ClusterProblemCode } from './status/problems.ts';
 export {

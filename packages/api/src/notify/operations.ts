@@ -71,7 +71,8 @@ export const notifyOperations = defineOperations({
 
 function render({ revision, notify, notified }: ClusterSnapshot): AlertSettingsBody {
   const { open = [], unsent = [], dropped = 0, failure = null } = notified ?? {};
-  const progress = { open, unsent: unsent.length + dropped, failure };
+  const begun = open.map(({ down: _forAlerts, ...alert }) => alert);
+  const progress = { open: begun, unsent: unsent.length + dropped, failure };
   if (notify === null) return { revision, settings: null, ...progress };
   const { modRevision: _, deploysAfter, ...rest } = notify;
   const settings = { ...rest, ...(deploysAfter !== undefined && { deploys: true as const }) };

@@ -31,6 +31,11 @@ export interface OngoingAlert {
   readonly title: string;
   /** The full id of a commit that has failed. Another commit is a new alert with the same key. */
   readonly commit?: string;
+  /**
+   * The first few services that were down when it was sent. At its end, those that still are.
+   * It is absent if an older musterd has sent the alert.
+   */
+  readonly down?: readonly string[];
 }
 
 export interface AlertEvent extends OngoingAlert {
@@ -38,6 +43,8 @@ export interface AlertEvent extends OngoingAlert {
   readonly id: string;
   readonly state: 'began' | 'ended';
   readonly why: string;
+  /** The next steps, one in each line. An end has none, nor what an older musterd has queued. */
+  readonly remedy?: string;
   /**
    * The commands to run if the machine is lost for good, or after the rollback of an OS update.
    * For a commit, the command that shows its log.

@@ -135,7 +135,7 @@ export function withDiskUsage(find: ProblemFinder): ProblemFinder {
     [find(evidence)].flat().map((finding) => {
       const machine = evidence.snapshot.machines.get(finding.machines?.[0] ?? '');
       if (machine === undefined || !knowsFeature(machine, 'diskUsage')) return finding;
-      const command = `To see what uses the disk: musterctl disk ${machine.hostname}\nWith --free, it removes caches, unused images and old revisions.`;
+      const command = `To see what uses the disk: musterctl disk ${machine.id}\nWith --free, it removes caches, unused images and old revisions.`;
       return { ...finding, remedy: `${finding.remedy}\n${command}` };
     });
 }

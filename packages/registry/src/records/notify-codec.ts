@@ -18,6 +18,7 @@ const problemFields = {
   code: field.text,
   title: field.text,
   commit: field.optional(field.text),
+  down: field.optional(field.texts),
 };
 
 export const { encode: encodeNotified, parse: parseNotified } = singletonCodec<AlertState>({
@@ -27,6 +28,7 @@ export const { encode: encodeNotified, parse: parseNotified } = singletonCodec<A
     state: field.oneOf(['began', 'ended']),
     ...problemFields,
     why: field.text,
+    remedy: field.optional(field.text),
     recovery: field.optional(field.texts),
     at: field.amount,
   }),

@@ -113,7 +113,7 @@ test('a lost majority and its return are sent to the webhook, and a login still 
     expect(await asKim(`${musterctl} journal --machine ${name} musterd`)).toContain(` ${name} `);
   expect(await asKim(`${musterctl} journal idle`)).toMatch(/^error: etcd has no majority/);
 
-  const told = (): Promise<string> => lab.sh(worker, 'grep -o ".*no majority" /root/told');
+  const told = (): Promise<string> => lab.sh(worker, 'grep -o "^[BE].*no majority" /root/told');
   await untilText(told, /Began/);
   await Promise.all([2, 3].map((server) => lab.sh(server, 'systemctl start muster-etcd')));
   await untilText(told, 'Began: etcd has no majority\nEnded: etcd has no majority');

@@ -1,4 +1,4 @@
-import { escapeControls } from '@muster/core';
+import { detailsHintOf, escapeControls } from '@muster/core';
 import type { ClusterProblemsBody } from '@muster/protocol';
 import { hostNameOf, withMachineLabels } from './machine-label.ts';
 
@@ -41,19 +41,8 @@ export function withMachineArguments(text: string): string {
 
 function linesOf(problem: ClusterProblem, log: readonly string[]): string[] {
   const { title, why, remedy = '' } = problem;
-  const details = [withMachineLabels(why), ...log, hintOf(problem), withMachineArguments(remedy)];
+  const hint = detailsHintOf(problem, (id) => hostNameOf(id) ?? id.slice(0, 8));
+  const details = [withMachineLabels(why), ...log, hint, withMachineArguments(remedy)];
   const lines = details.flatMap((text) => text.split('\n')).filter(Boolean);
   return [`    ${withMachineLabels(title)}`, ...lines.map((line) => `      ${line}`)];
 }
-
-/** Suggests a command that shows details of a problem, in place of the link on the web page. */
-function hintOf({ code, units, example }: ClusterProblem): string {
-  if (code === 'unit-pending')
-    return `See all reasons: musterctl explain ${forShell(units[0] ?? '')}`;
-  if (example === undefined || (code === 'unit-refused' && !example.hasFailedOnce)) return '';
-  const machine = hostNameOf(example.machine) ?? example.machine.slice(0, 8);
-  return `Read its log: musterctl journal --machine ${machine} ${forShell(example.unit)}`;
-}
-
-/** Quotes a unit name if it has a backslash, its only character that is special to a shell. */
-const forShell = (unit: string): string => (unit.includes('\\') ? `'${unit}'` : unit);
