@@ -10,16 +10,22 @@ set +a
 
 # Each CA has its own folder, so that a certificate of a staging CA is not kept after a change.
 folder=$CACHE_DIRECTORY/$(printf %s "$ACME_DIRECTORY" | tr -c 'A-Za-z0-9.-' _)
-files=$folder/certificates/_.$DOMAIN
+files=certificates/_.$DOMAIN
 
-if [ -e "$files.crt" ]; then
-  set -- renew --days 30 --no-random-sleep
-else
-  set -- run
-fi
 # shellcheck disable=SC2086 # LEGO_OPTIONS has several words.
-lego --accept-tos --path "$folder" --server "$ACME_DIRECTORY" --email "$EMAIL" \
-  --dns "$DNS_PROVIDER" --domains "*.$DOMAIN" ${LEGO_OPTIONS:-} "$@"
+set -- --accept-tos --server "$ACME_DIRECTORY" --email "$EMAIL" \
+  --dns "$DNS_PROVIDER" --domains "*.$DOMAIN" ${LEGO_OPTIONS:-}
+
+# Debian's lego 4.9 calls its version "dev".
+if lego --version | grep -Eq 'version v?[5-9]'; then
+  # Version 5 cannot use the files of version 4, and its "run" also renews.
+  folder=$folder/v5
+  lego run --path "$folder" --renew-days 30 --no-random-sleep "$@"
+elif [ -e "$folder/$files.crt" ]; then
+  lego --path "$folder" "$@" renew --days 30 --no-random-sleep
+else
+  lego --path "$folder" "$@" run
+fi
 
 # This also runs without a renewal, in case the last run failed here. The same value changes nothing.
-cat "$files.key" "$files.crt" | musterctl credential set "route-tls.$DOMAIN"
+cat "$folder/$files.key" "$folder/$files.crt" | musterctl credential set "route-tls.$DOMAIN"
