@@ -13,8 +13,14 @@ export function retryCertificateOrder(writer: WriteContext, host: string): Promi
     if (route === undefined)
       throw new NotFoundError(`no route has the host ${quoted(host)}: see musterctl routes`);
     const { order } = route;
-    if (order?.problem === undefined)
-      throw new RequestError('refused', `${host} has no failed order: see musterctl routes`);
+    if (order?.problem === undefined) {
+      const pending =
+        order === undefined ? '' : ', and the CA may need minutes for the current one';
+      throw new RequestError(
+        'refused',
+        `${host} has no failed order${pending}: see musterctl routes`,
+      );
+    }
     const now = writer.clock.now();
     if (order.isLimited && order.nextAt > now) {
       const until = new Date(order.nextAt).toISOString();

@@ -18,7 +18,11 @@ export interface AcmeOrderOptions extends AcmeOrderRequest {
   readonly signal: AbortSignal;
 }
 
-const orderTimeoutMs = 180_000;
+/** An order ends before the next attempt is due, which another leader could begin. */
+const orderTimeoutMs = 12 * 60_000;
+/** This time limits a pause after an error, and a validation that is unlikely to succeed. */
+const patienceMs = 180_000;
+const maxPollPauseMs = 30_000;
 const requestTimeoutMs = 30_000;
 const maxBadNonces = 20;
 const maxRetries = 3;
@@ -27,6 +31,7 @@ const untrustedCodes = /^(?:UNABLE_TO_(?:VERIFY|GET_ISSUER)|SELF_SIGNED|DEPTH_ZE
 /** Makes the requests of one ACME order, within its timeout. All methods throw `AcmeError`. */
 export class AcmeOrderClient {
   readonly #options: AcmeOrderOptions;
+  readonly #beganAt: number;
   readonly #endsAt: number;
   #nonceUrl = '';
   #nonce: string | null = null;
@@ -34,7 +39,8 @@ export class AcmeOrderClient {
 
   constructor(options: AcmeOrderOptions) {
     this.#options = options;
-    this.#endsAt = options.clock.monotonic() + orderTimeoutMs;
+    this.#beganAt = options.clock.monotonic();
+    this.#endsAt = this.#beganAt + orderTimeoutMs;
   }
 
   /**
@@ -113,17 +119,31 @@ export class AcmeOrderClient {
     return this.ask(url, null);
   }
 
-  /** Waits before the next poll of a resource, at least as long as its `Retry-After` demands. */
+  /**
+   * Waits before the next poll of a resource. Its `Retry-After` is an estimate, not a rate limit:
+   * ZeroSSL names a day even if it finishes in minutes.
+   */
   pauseAfter(answer: HttpResponse, polls: number): Promise<void> {
-    const retryAfterMs = parseRetryAfter(answer, this.#options.clock.now());
-    return this.pauseOrThrow(tooSlow(retryAfterMs), polls);
+    const askedMs = parseRetryAfter(answer, this.#options.clock.now()) ?? 0;
+    return this.pauseOrThrow(tooSlow(), polls, Math.min(askedMs, maxPollPauseMs));
   }
 
-  /** Waits before a retry, or throws `error` if the order would time out meanwhile. */
-  async pauseOrThrow(error: AcmeError, tries: number): Promise<void> {
+  /** Tells whether the order will have outlasted `patienceMs` when the answer's `Retry-After` ends. */
+  isOverdue(answer: HttpResponse): boolean {
+    const { clock } = this.#options;
+    const askedMs = parseRetryAfter(answer, clock.now()) ?? 0;
+    return clock.monotonic() + askedMs >= this.#beganAt + patienceMs;
+  }
+
+  /** Waits before a retry, or throws `error` if the pause is long or the order would time out. */
+  async pauseOrThrow(
+    error: AcmeError,
+    tries: number,
+    askedMs = error.facts.retryAfterMs ?? 0,
+  ): Promise<void> {
     const { clock, signal } = this.#options;
-    const ms = Math.max(error.facts.retryAfterMs ?? 0, backoffMs(tries, 1000, 5000));
-    if (clock.monotonic() + ms >= this.#endsAt) throw error;
+    const ms = Math.max(askedMs, backoffMs(tries, 1000, 5000));
+    if (ms >= patienceMs || clock.monotonic() + ms >= this.#endsAt) throw error;
     await clock.sleep(ms, signal);
   }
 
@@ -164,9 +184,8 @@ export class AcmeOrderClient {
   }
 }
 
-function tooSlow(retryAfterMs?: number): AcmeError {
-  const message = `the CA needs more than ${orderTimeoutMs / 1000} s for the order`;
-  return new AcmeError(message, { retryAfterMs });
+function tooSlow(): AcmeError {
+  return new AcmeError(`the CA needs more than ${orderTimeoutMs / 60_000} minutes for the order`);
 }
 
 export function isAcmeProblem(error: unknown, type: string): boolean {

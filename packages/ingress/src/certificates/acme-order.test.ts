@@ -22,6 +22,7 @@ type Reply =
   { status?: number; headers?: Record<string, string>; body?: object | string } | 'cut' | 'hang';
 
 const host = 'shop.example';
+const forADay = { 'retry-after': '86400' };
 const { signal } = new AbortController();
 let server: Server;
 let base: string;
@@ -40,6 +41,11 @@ function orderIs(status: string, headers = {}, more = {}): Reply {
     certificate: `${base}/cert`,
   };
   return { headers: { location: `${base}/order`, ...headers }, body: { status, ...urls, ...more } };
+}
+
+function validating(retryAfter: string, error?: object): Reply {
+  const challenges = [{ type: 'http-01', status: 'processing', url: `${base}/challenge`, error }];
+  return { headers: { 'retry-after': retryAfter }, body: { status: 'pending', challenges } };
 }
 
 function problem(status: number, type: string, headers = {}): Reply {
@@ -118,9 +124,52 @@ test("polling heeds Retry-After, and counts a date from the CA's time", async ()
   expect(pauses).toEqual([7000, 20_000]);
 });
 
-test('an order that stays in processing ends', async () => {
-  const slow = orderIs('processing', { 'retry-after': '100' });
-  await expect(order({ '/finalize': [slow], '/order': [slow] })).rejects.toThrow('more than 180 s');
+test.each(['0', '-1', 'soon', 'Thu, 01 Jan 1970 00:00:00 GMT'])(
+  'polling pauses despite a Retry-After of %s',
+  async (value) => {
+    await order({ '/finalize': [orderIs('processing', { 'retry-after': value })] });
+    expect(pauses).toEqual([1000]);
+  },
+);
+
+describe.each(['/authz', '/order'])('a CA that answers %s with a Retry-After of a day', (path) => {
+  const slowFor = (polls: number): typeof script => {
+    const isAuthorization = path === '/authz';
+    const slow = isAuthorization ? validating('86400') : orderIs('processing', forADay);
+    return {
+      '/new': [orderIs('pending')],
+      '/finalize': [orderIs('processing')],
+      '/order': [orderIs('ready'), ...(isAuthorization ? [] : Array(polls).fill(slow))],
+      '/authz': isAuthorization ? Array(polls).fill(slow) : [],
+    };
+  };
+
+  test('gets ten minutes', async () => {
+    await expect(order(slowFor(20))).resolves.toHaveProperty('pem');
+    expect(pauses.filter((ms) => ms === 30_000)).toHaveLength(20);
+  });
+
+  test('imposes no rate limit if it never finishes', async () => {
+    const result = order(slowFor(30));
+    await expect(result).rejects.toThrow('more than 12 minutes');
+    await expect(result).rejects.toHaveProperty('facts', {});
+  });
+});
+
+test('a long validation of a host that leads elsewhere ends at once, and is no rate limit', async () => {
+  const replies = {
+    '/new': [orderIs('pending')],
+    '/authz': [validating('5'), validating('86400')],
+  };
+  const result = order(replies, { reachesProxies: Promise.resolve(false) });
+  await expect(result).rejects.toThrow('the host does not lead to the proxies');
+  await expect(result).rejects.toHaveProperty('facts', {});
+  expect(pauses).toEqual([5000]);
+});
+
+test('a rate limit of five minutes is passed on, although the order has time for it', async () => {
+  const result = order({ '/new': [problem(429, 'rateLimited', { 'retry-after': '300' })] });
+  await expect(result).rejects.toMatchObject({ facts: { retryAfterMs: 300_000 } });
 });
 
 test.each([
@@ -175,10 +224,8 @@ test('a CA that is busy for a moment does not cost the attempt', async () => {
 });
 
 test('a validation that the CA keeps trying ends with its error, which is no rate limit', async () => {
-  const error = { detail: 'No such host' };
-  const challenges = [{ type: 'http-01', status: 'processing', url: `${base}/challenge`, error }];
-  const trying = { headers: { 'retry-after': '100' }, body: { status: 'pending', challenges } };
-  const result = order({ '/new': [orderIs('pending')], '/authz': [trying, trying] });
+  const trying = validating('30', { detail: 'No such host' });
+  const result = order({ '/new': [orderIs('pending')], '/authz': Array(6).fill(trying) });
   await expect(result).rejects.toThrow('could not validate the host: No such host');
   await expect(result).rejects.toHaveProperty('facts', {});
 });

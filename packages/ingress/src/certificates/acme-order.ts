@@ -15,13 +15,16 @@ import type { IssuedCertificate } from './issuers.ts';
  */
 export async function orderCertificate(options: AcmeOrderOptions): Promise<IssuedCertificate> {
   const requests = new AcmeOrderClient(options);
-  return carryOut(requests, options.host).catch((error: unknown) => {
+  return carryOut(requests, options).catch((error: unknown) => {
     if (!isAcmeProblem(error, 'accountDoesNotExist')) throw error;
-    return carryOut(requests, options.host);
+    return carryOut(requests, options);
   });
 }
 
-async function carryOut(requests: AcmeOrderClient, host: string): Promise<IssuedCertificate> {
+async function carryOut(
+  requests: AcmeOrderClient,
+  { host, reachesProxies }: AcmeOrderOptions,
+): Promise<IssuedCertificate> {
   const identifiers = [{ type: 'dns', value: host }];
   let response = await requests.ask(await requests.signIn(), { identifiers });
   const url = locationHeaderOf(response);
@@ -29,7 +32,7 @@ async function carryOut(requests: AcmeOrderClient, host: string): Promise<Issued
   // The CA may return an unfinished order from an earlier attempt, so handle every status.
   if (statusOf(response) === 'pending') {
     for (const each of order((f) => f.listOfTexts('authorizations')))
-      await authorize(requests, each);
+      await authorize(requests, each, reachesProxies);
     response = await pollWhile(['pending'], requests, { url });
   }
   const key = createKey();
@@ -55,7 +58,11 @@ async function carryOut(requests: AcmeOrderClient, host: string): Promise<Issued
   return checkCertificateChain(body, { key, host });
 }
 
-async function authorize(requests: AcmeOrderClient, url: string): Promise<void> {
+async function authorize(
+  requests: AcmeOrderClient,
+  url: string,
+  reachesProxies: Promise<boolean> | undefined,
+): Promise<void> {
   let response = await requests.read(url);
   const challenge = <T>(read: (f: JsonFields) => T): T | undefined =>
     parseAcmeResponse(response, 'authorization', (f) => {
@@ -74,11 +81,16 @@ async function authorize(requests: AcmeOrderClient, url: string): Promise<void> 
     let polls = 0;
     do {
       polls += 1;
-      // The CA may retry for longer than we wait (RFC 8555, section 8.2), so note its last error.
-      const soFar = challenge(acmeErrorText);
-      await requests.pauseAfter(response, polls).catch((error: unknown) => {
-        throw soFar === undefined ? error : notValidated(soFar);
-      });
+      // A CA may keep a challenge pending that it cannot pass (RFC 8555, section 8.2).
+      if (requests.isOverdue(response)) {
+        const soFar = challenge(acmeErrorText);
+        if (soFar !== undefined) throw notValidated(soFar);
+        if ((await reachesProxies) === false)
+          throw notValidated(
+            'the challenge stays pending, and the host does not lead to the proxies',
+          );
+      }
+      await requests.pauseAfter(response, polls);
       response = await requests.read(url);
     } while (statusOf(response) === 'pending');
   }

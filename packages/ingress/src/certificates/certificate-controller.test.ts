@@ -176,6 +176,31 @@ test('a failing host waits ever longer, and delays no other', async () => {
   ]);
 });
 
+test('a slow order delays the next host by less than a minute, and is not begun twice', async () => {
+  cluster.answerMs = (name) => (name === host ? 10 * minuteMs : 2000);
+  cluster.setRoute(host);
+  cluster.setRoute('www.example');
+  await cluster.later();
+  expect(cluster.asked).toHaveLength(1);
+  await cluster.clock.advance(0.6 * minuteMs);
+  expect(cluster.stored('www.example')?.source).toBe(directory);
+  await cluster.later(dayMs);
+  await cluster.clock.advance(10 * minuteMs);
+  expect([cluster.stored(host)?.source, cluster.asked.length]).toEqual([directory, 2]);
+});
+
+test.each([
+  ['the CA needs more than 180 s for the order', 1],
+  ['the CA has answered with status 429', 0],
+])('a pause that 0.6.0 stored after "%s" is followed by %d orders', async (problem, orders) => {
+  const nextAt = cluster.clock.now() + dayMs;
+  const order = { nextAt, attempts: 1, source: directory, isLimited: true, problem };
+  const record = { project: null, paths: [{ path: '/', isPlain: false }], order };
+  cluster.store.put(`/muster/route/${host}`, JSON.stringify(record));
+  await cluster.later();
+  expect(cluster.asked).toHaveLength(orders);
+});
+
 test('a challenge path that begins to work is tried at once, also by the next leader', async () => {
   cluster.answer = () => (cluster.pathWorks() ? cluster.certificate(host) : refuse());
   cluster.pathWorks = () => false;

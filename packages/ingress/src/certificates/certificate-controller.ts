@@ -43,6 +43,8 @@ const restMs = 250;
 const catchUpMs = 5_000;
 const probeMs = 60_000;
 const maxProbes = 20;
+/** Orders run one after the other, but one that takes longer than this holds up no other host. */
+const slowOrderMs = 30_000;
 const temporaryRetryMs = 600_000;
 
 /**
@@ -57,7 +59,8 @@ export class CertificateController {
   readonly #probedAt = new Map<string, number>();
   /** After a failure, no temporary certificate is issued before this time, in boot-clock ms. */
   #temporaryFrom = 0;
-  #isOrdering = false;
+  /** The running orders, each with its start in boot-clock ms. */
+  readonly #running = new Map<IssuanceAttempt, number>();
   #proxyName = '';
   #loop: ReconcileLoop | null = null;
 
@@ -111,7 +114,8 @@ export class CertificateController {
       if (route !== null) return true;
     }
     const plan = planCertificates(snapshot, proxy, clock.now());
-    const [[correction], [internal], [next]] = [plan.corrections, plan.internal, plan.orders];
+    const [[correction], [internal]] = [plan.corrections, plan.internal];
+    const next = this.#nextOrder(plan.orders, proxy.certificates);
     const [temporary] = clock.monotonic() >= this.#temporaryFrom ? plan.temporary : [];
     const attempt = (route: RouteHost, source: string): IssuanceAttempt => ({
       route,
@@ -124,11 +128,17 @@ export class CertificateController {
     else if (internal) await this.#issueInternal(access, attempt(internal, 'internal'));
     else if (temporary) return this.#issueTemporary(access, temporary);
     else if (snapshot.restore?.isTrial) return false;
-    else if (next && !this.#isOrdering)
-      await this.#begin(access, attempt(next, proxy.certificates));
+    else if (next) await this.#begin(access, attempt(next, proxy.certificates));
     else if (snapshot.acme === null) return false;
     else return this.#probe(access, { routes: plan.probes, ...snapshot.acme }, signal);
     return true;
+  }
+
+  #nextOrder(due: readonly RouteHost[], source: string): RouteHost | undefined {
+    const lastBeganAt = Math.max(...this.#running.values());
+    if (this.#options.clock.monotonic() < lastBeganAt + slowOrderMs) return undefined;
+    const running = [...this.#running.keys()].filter((attempt) => attempt.source === source);
+    return due.find(({ host }) => !running.some(({ route }) => route.host === host));
   }
 
   /** Finds the proxy's unit. It scans all units only if the last one found is not launched. */
@@ -200,11 +210,11 @@ export class CertificateController {
     const ca = await readCaSetting(access, directory, acmeRootCredential);
     const externalAccount = await readCaSetting(access, directory, acmeAccountCredential);
     if (!(await writeRoute(access, { ...route, order: begun }))) return;
-    this.#isOrdering = true;
+    this.#running.set(attempt, this.#options.clock.monotonic());
     const request = { directory, accountKey, host: route.host, ca, externalAccount };
     void this.#order(attempt, request).then((outcome) => {
       this.#outcomes.add(outcome);
-      this.#isOrdering = false;
+      this.#running.delete(attempt);
       this.#loop?.kick();
     });
   }
@@ -214,14 +224,16 @@ export class CertificateController {
     const { host, accountKey } = request;
     log.info({ host, source: attempt.source }, 'ordering a certificate');
     // Order even if the challenge probe fails: the CA may reach a host that this machine cannot.
-    const answers =
-      attempt.route.order?.challengePath === 'mended' ||
-      issuers.answersChallenge(host, issuers.accountThumbprint(accountKey), stopSignal);
+    const reachesProxies =
+      attempt.route.order?.challengePath === 'mended'
+        ? Promise.resolve(true)
+        : issuers.answersChallenge(host, issuers.accountThumbprint(accountKey), stopSignal);
     this.#probedAt.set(host, clock.monotonic());
     try {
-      return { ...attempt, type: 'issued', issued: await issuers.order(request, stopSignal) };
+      const issued = await issuers.order({ ...request, reachesProxies }, stopSignal);
+      return { ...attempt, type: 'issued', issued };
     } catch (error) {
-      return this.#failure(attempt, error, !(await answers));
+      return this.#failure(attempt, error, !(await reachesProxies));
     }
   }
 

@@ -14,6 +14,8 @@ export interface AcmeOrderRequest {
   readonly ca?: string | undefined;
   /** The value of `acmeAccountCredential`. */
   readonly externalAccount?: string | undefined;
+  /** The result of `answersChallenge`, which runs beside the order. */
+  readonly reachesProxies?: Promise<boolean>;
 }
 
 /** The cryptography and network calls that obtain certificates. The simulation replaces them. */
@@ -22,7 +24,7 @@ export interface CertificateIssuers {
   issueInternal(authority: CaKeyPair, host: string): Promise<IssuedCertificate>;
   createAccountKey(): string;
   accountThumbprint(accountKey: string): string;
-  /** Orders from an ACME CA, which takes a few minutes at most. Its errors are shown to users. */
+  /** Orders from an ACME CA, which can take minutes. Its errors are shown to users. */
   order(request: AcmeOrderRequest, signal: AbortSignal): Promise<IssuedCertificate>;
   /** Whether the host responds to a challenge as a CA expects. Takes seconds, and never rejects. */
   answersChallenge(host: string, thumbprint: string, signal: AbortSignal): Promise<boolean>;
@@ -31,7 +33,7 @@ export interface CertificateIssuers {
 interface AcmeErrorFacts {
   /** The type of an ACME problem without its prefix, such as `badNonce`. */
   readonly type?: string | undefined;
-  /** The delay that the CA demands before a retry. 0 means a rate limit without a stated delay. */
+  /** The delay that an error response demands before a retry. 0 means a rate limit without a stated delay. */
   readonly retryAfterMs?: number | undefined;
   /** The CA has not responded, or had a server error. It may have carried out the request. */
   readonly isTransient?: boolean;

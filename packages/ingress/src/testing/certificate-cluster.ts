@@ -21,7 +21,7 @@ export class CertificateCluster {
   readonly logged: unknown[] = [];
   /** Each request to the CA, with the order that was stored then. */
   readonly asked: { host: string; at: number; stored: AcmeOrderRetryState | undefined }[] = [];
-  /** The CA's answer, which takes two seconds. */
+  answerMs = (_host: string): number => 2000;
   answer = (host: string): IssuedCertificate => this.certificate(host);
   pathWorks = (): boolean => true;
   /** Called before and after each transaction of a leader. */
@@ -123,7 +123,7 @@ export class CertificateCluster {
       answersChallenge: async () => this.pathWorks(),
       order: async ({ host }, signal) => {
         this.asked.push({ host, at: this.clock.now(), stored: this.order(host) });
-        await this.clock.sleep(2000, signal);
+        await this.clock.sleep(this.answerMs(host), signal);
         return this.answer(host);
       },
     };
