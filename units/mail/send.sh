@@ -5,7 +5,14 @@ set -euf
 export LC_ALL=C
 
 : "${SMTP_URL:?}" "${MAIL_FROM:?}" "${MAIL_TO:?}"
-recipients=$(printf %s "$MAIL_TO" | tr , ' ')
+
+# Prints the addresses of a list, without the names in `Name <address>` and `"Name" <address>`.
+addresses() {
+  printf %s "$1" | sed -E 's/"([^"\\]|\\.)*" *</</g; s/[^<>,]*<([^>]*)>/,\1,/g' | tr , ' '
+}
+
+sender=$(addresses "$MAIL_FROM" | tr -d ' ')
+recipients=$(addresses "$MAIL_TO")
 text=$(cat)
 
 # Prints a line of curl's configuration file.
@@ -15,7 +22,7 @@ option() {
 
 configuration() {
   option url "$SMTP_URL"
-  option mail-from "$MAIL_FROM"
+  option mail-from "$sender"
   for recipient in $recipients; do option mail-rcpt "$recipient"; done
   if [ -n "${SMTP_USER:-}" ]; then
     option user "$SMTP_USER:${SMTP_PASSWORD:-}"
@@ -36,7 +43,7 @@ message() {
     "To: $MAIL_TO" \
     "Subject: [muster] $(subject)" \
     "Date: $(date -R)" \
-    "Message-ID: <$(date +%s.%N)@${MAIL_FROM##*@}>" \
+    "Message-ID: <$(date +%s.%N)@${sender##*@}>" \
     'Auto-Submitted: auto-generated' \
     'MIME-Version: 1.0' \
     'Content-Type: text/plain; charset=utf-8' \

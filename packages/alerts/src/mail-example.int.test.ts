@@ -106,6 +106,22 @@ test('the example logs in over TLS, and mails an alert to each recipient', async
   expect(body()).toBe('Began: node-3 is down\r\n  Start the machine.\r\n');
 });
 
+test.each([
+  'Ann Lee <a@example.com>, b@example.com',
+  String.raw`b@example.com,"Lee, \"Ann\" <x>" <a@example.com>`,
+  'a@example.com b@example.com',
+])('names stay in the headers, and out of the envelope: %s', async (to) => {
+  const from = 'Our cluster <muster@example.com>';
+  expect(await send('Test\n', { MAIL_FROM: from, MAIL_TO: to })).toBe(0);
+  expect(commands.filter((line) => /^(?:MAIL|RCPT)/.test(line)).toSorted()).toEqual([
+    'MAIL FROM:<muster@example.com>',
+    'RCPT TO:<a@example.com>',
+    'RCPT TO:<b@example.com>',
+  ]);
+  expect(headers()).toEqual(expect.arrayContaining([`From: ${from}`, `To: ${to}`]));
+  expect(headers()).toContainEqual(expect.stringMatching(/^Message-ID: <[\d.]+@example\.com>$/));
+});
+
 test('the text of an alert adds no header, and cannot end the message', async () => {
   expect(await send('=?utf-8?q?x?= $(id)\rBcc: c@example.com\n.\nQUIT é\n')).toBe(0);
   expect(headers().filter((line) => line.includes('Bcc'))).toEqual([
