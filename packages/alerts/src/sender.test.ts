@@ -14,13 +14,17 @@ const unsent = Array.from({ length: 40 }, (_, i) => {
 
 type Respond = (body: string) => readonly [status: number, headers?: Record<string, string>];
 
-async function sendTo(respond: Respond, record: AlertState): Promise<DeliveryResult> {
+async function sendTo(
+  respond: Respond,
+  record: AlertState,
+  format = 'text',
+): Promise<DeliveryResult> {
   const server = createServer((request, response) => {
     void text(request).then((body) => response.writeHead(...respond(body)).end());
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const webhook = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`;
-  const stored = { settings: { unit: null, format: 'text' }, urls: { webhook } };
+  const stored = { settings: { unit: null, format }, urls: { webhook } };
   const sender = createAlertSender({
     registry: { read: async () => stored } as unknown as AlertSettingsRegistry,
     clusterName: async () => 'shop',
@@ -78,6 +82,16 @@ test.each(['chat', 'json'] as const)(
     );
   },
 );
+
+test('a chat gets the message as a code block', async () => {
+  const bodies: string[] = [];
+  const respond: Respond = (body) => {
+    bodies.push(JSON.parse(body).text);
+    return [200];
+  };
+  await sendTo(respond, emptyAlertState, 'chat');
+  expect(bodies).toEqual([expect.stringMatching(/^```\nCluster shop\nTest: .*\n```$/)]);
+});
 
 test('the format chat has only a text, which names the cluster', () => {
   const record = { open: [], unsent: [], dropped: 0, modRevision: 1 };

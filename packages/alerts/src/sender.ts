@@ -8,6 +8,7 @@ import type {
   ExecResult,
   NotifySettings,
 } from '@muster/core';
+import { adaptToChat } from './chat-requests.ts';
 import { statusStep } from './next-steps.ts';
 import type { DeliveryResult } from './plan-changes.ts';
 
@@ -51,10 +52,13 @@ export function createAlertSender({
       const result = await runUnit({ unit, input, timeoutMs: unitTimeoutMs, signal });
       return { sent: record, failure: failureOf(unit, result) };
     }
+    const { webhook } = stored.urls;
+    if (webhook === null) return { sent: record, failure: 'no webhook is set' };
     const headers = { 'content-type': contentTypes[format] };
     return postWhatFits(record, (part) => {
-      const body = formatAlertBody(cluster, part, format);
-      return call('webhook', stored.urls.webhook, { method: 'POST', headers, body, signal });
+      const request = { url: webhook, body: formatAlertBody(cluster, part, format) };
+      const { url, body } = adaptToChat(request, format);
+      return call('webhook', url, { method: 'POST', headers, body, signal });
     });
   };
   const beat: AlertSender['beat'] = async (signal) => {
@@ -129,9 +133,9 @@ function retryAfterMsOf(header: string): number {
 
 /**
  * ntfy turns messages over 4,096 bytes into attachments, and Discord refuses more than 2,000
- * characters. Titles have one byte per character.
+ * characters, including the name of the cluster and a code fence. Titles have one byte per character.
  */
-const maxTextLength = { text: 3800, json: 1900, chat: 1900 };
+const maxTextLength = { text: 3800, json: 1900, chat: 1880 };
 
 /** Returns the body of a notification. A record without changes gives the test message. */
 export function formatAlertBody(

@@ -214,7 +214,7 @@ export type {
   RequestedMoves,
   StartedMove,
 } from './model/move.ts';
-export { maxNotifyAfterMs, notifyFormats } from './model/notify.ts';
+export { maxNotifyAfterMs, notifyFormats, webhookServiceOf } from './model/notify.ts';
 export type { AlertEvent, AlertState, NotifySettings, OngoingAlert } from './model/notify.ts';
 export { maxProjectUnits, projectNamePattern, removalPolicies } from './model/project.ts';
 export type {

@@ -1,9 +1,6 @@
-import { InvalidInputError } from '@muster/core';
+import { InvalidInputError, webhookServiceOf } from '@muster/core';
 import type { NotifySettings } from '@muster/core';
 import type { AlertSettingsPatch } from '@muster/protocol';
-
-const discordHosts = /^(?:\w+\.)?discord(?:app)?\.com$/;
-const telegramHost = 'api.telegram.org';
 
 /**
  * Makes the URL of a well-known service work as it was copied. The format that the host needs is
@@ -14,20 +11,21 @@ export function adaptToWebhookHost(request: AlertSettingsPatch): AlertSettingsPa
   const url = new URL(request.webhook);
   const format = request.format ?? formatFor(url);
   if (format === null) return request;
-  if (!discordHosts.test(url.hostname)) return { ...request, format };
-  // Discord takes a field `text` only at its endpoint for Slack's messages.
+  if (webhookServiceOf(url) !== 'discord') return { ...request, format };
+  // An older leader sends a field `text`, which Discord takes only at its endpoint for Slack.
   url.pathname = url.pathname.replace(/(\/webhooks\/\d+\/[\w-]+)\/?$/, '$1/slack');
   return { ...request, format, webhook: url.href };
 }
 
 function formatFor({ hostname, pathname, searchParams }: URL): NotifySettings['format'] | null {
-  if (hostname === telegramHost) {
+  const service = webhookServiceOf({ hostname });
+  if (service === 'telegram') {
     if (/\/sendMessage$/i.test(pathname) && searchParams.has('chat_id')) return 'chat';
     throw new InvalidInputError(
       "Telegram's URL has to name the chat: end it with /sendMessage?chat_id=ID",
     );
   }
-  if (discordHosts.test(hostname) || hostname === 'chat.googleapis.com') return 'chat';
-  if (hostname === 'hooks.slack.com') return 'json';
-  return hostname.startsWith('ntfy.') ? 'text' : null;
+  if (service === 'discord' || service === 'google-chat') return 'chat';
+  if (service === 'slack') return 'json';
+  return service === 'ntfy' ? 'text' : null;
 }

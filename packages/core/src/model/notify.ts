@@ -67,3 +67,19 @@ export interface AlertState {
   readonly failure?: { readonly why: string; readonly since: number } | undefined;
   readonly modRevision: Revision;
 }
+
+const webhookServices = [
+  ['discord', /^(?:\w+\.)?discord(?:app)?\.com$/],
+  ['google-chat', /^chat\.googleapis\.com$/],
+  ['ntfy', /^ntfy\./],
+  ['slack', /^hooks\.slack\.com$/],
+  ['teams', /\.(?:logic\.azure|api\.powerplatform)\.com$/],
+  ['telegram', /^api\.telegram\.org$/],
+] as const;
+
+/** Recognises a well-known service by the host of its webhook. */
+export function webhookServiceOf(url: {
+  readonly hostname: string;
+}): (typeof webhookServices)[number][0] | undefined {
+  return webhookServices.find(([, hosts]) => hosts.test(url.hostname))?.[0];
+}
