@@ -40,6 +40,8 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'A machine soaks a package update, and would now [refuse to take it back](../update-undo.md#refusals), for example because dpkg has run.',
   'updates-overdue':
     'With `install=`, security updates, even held ones, or a rollout have been waiting for 3 days, or 15 with a window that is not daily, plus `soak=`.',
+  'updates-no-room':
+    'With `install=`, a machine has no room for a kernel or an initrd in `/boot`, or for its downloads.',
   'apt-failing': 'With `install=`, a machine has been unable to download its updates for a day.',
   'unattended-upgrades':
     'With `install=`, unattended-upgrades still installs packages on a machine.',

@@ -43,6 +43,7 @@ export function withUndoStatus(report: PackageReport, status: UndoStatus): Packa
   const undo: UndoReport = {
     state: state === 'unprotected' ? 'none' : state,
     ...(cause && { cause: causes[cause] ?? cause }),
+    ...(cause === 'no-network' && { hasLostNetwork: true }),
     ...(refusal && { refusal: describeUndoRefusal(refusal) }),
     ...(warning && { warning: describeNetworkWarning(warning) }),
   };

@@ -156,6 +156,8 @@ test.each([
   [[], 'Sat 02:00/4h', { plan, securitySince: daysAgo(14) }],
   [['updates-overdue'], 'Sat 02:00/4h', { plan, securitySince: daysAgo(16) }],
   [['apt-failing'], null, { failingSince: daysAgo(2) }],
+  [['updates-no-room'], null, { bootShortage: 'the new kernel needs 16 MB in /boot' }],
+  [['updates-no-room'], null, { isDiskFull: true as const, failingSince: daysAgo(2) }],
   [['unattended-upgrades'], null, { isUnattended: true as const }],
 ])('the problems are %j with the window %s', async (codes, window, facts) => {
   await client.setUpdates('default', { install: 'all', window });

@@ -76,9 +76,9 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
   const updates = snapshot.packageUpdates.get(updateGroupOf(snapshot, machine));
   if (report === undefined) {
     const isLeftOut = updates?.install !== undefined && machine.system?.rebootNeed === 'no';
-    const isNew = updates?.machines.includes(machine.id) === false;
-    const why = isNew
-      ? 'it is new, and joins the next download, usually within 6 hours'
+    const hasMissed = updates?.machines.includes(machine.id) === false;
+    const why = hasMissed
+      ? 'it has missed the last download, and joins the next, usually within 6 hours'
       : reasons.unavailable;
     return isLeftOut ? { state: 'unknown', why } : {};
   }
@@ -95,6 +95,7 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
     error,
     ...(sourceError !== undefined && { sourceError }),
     ...(grubNeedsDisk && { grubNeedsDisk }),
+    ...(report.bootShortage !== undefined && { bootShortage: report.bootShortage }),
     ...(report.upgrade && { upgrade: renderUpgrade(report.upgrade) }),
     ...(undo && {
       undo: {

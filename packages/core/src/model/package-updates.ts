@@ -66,6 +66,8 @@ export interface UndoReport {
   readonly refusal?: string;
   /** A sentence that says why it has given the update up. */
   readonly cause?: string;
+  /** The cause is that nothing has answered on its network, which an outage can explain too. */
+  readonly hasLostNetwork?: true;
   /** Only with `none`: the old kernel would return if a new one did not boot. */
   readonly bootsOnce?: true;
   /** Says which fault of the network the machine would misjudge, and why. */
@@ -134,6 +136,10 @@ export interface PackageReport {
   readonly sourceError?: string;
   /** GRUB is left out, because it is not set up for a disk that exists. */
   readonly grubNeedsDisk?: true;
+  /** Says how much room /boot lacks, if a kernel or another package is left out for that. */
+  readonly bootShortage?: string;
+  /** The last download has failed, at least in part, for lack of room. */
+  readonly isDiskFull?: true;
   /** The error message of apt or dpkg, for `unavailable` and `failed`. */
   readonly error?: string;
   /** Since when each download has failed, at least in part, in ms since the epoch. */

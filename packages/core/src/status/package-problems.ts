@@ -2,7 +2,7 @@ import type { Canary, PackageReport, PackageUpdates } from '../model/package-upd
 import { defaultUpdateGroup } from '../model/update.ts';
 import type { UpdateGroup } from '../model/update.ts';
 import { groupBy } from '../runtime/group-by.ts';
-import { shortList } from '../text/first-few.ts';
+import { firstFewSentences, shortList } from '../text/first-few.ts';
 import { formatTimeSpan } from '../text/time-span.ts';
 import {
   describePackages,
@@ -183,8 +183,8 @@ function overdueMs({ soakMs }: PackageUpdates, group: UpdateGroup | undefined): 
 
 export const findFailingApt: ProblemFinder = (evidence) =>
   findingsByGroup(evidence, ({ group }, reports) => {
-    const failing = reports.filter(({ failingSince = Infinity }) => {
-      return evidence.now - failingSince > dayMs;
+    const failing = reports.filter(({ failingSince = Infinity, isDiskFull }) => {
+      return evidence.now - failingSince > dayMs && !isDiskFull;
     });
     const isPartial = failing.every(({ sourceError }) => sourceError !== undefined);
     return {
@@ -192,6 +192,30 @@ export const findFailingApt: ProblemFinder = (evidence) =>
       title: `apt has been unable to download ${isPartial ? 'some ' : ''}updates for a day on`,
       why: failing[0]?.sourceError ?? failing[0]?.error ?? 'It is trying again.',
       remedy: `Correct the sources there, and check them: apt-get update\nTo try again now: ${updatesCommand('start', group)}`,
+    };
+  });
+
+export const findUpdatesWithoutRoom: ProblemFinder = (evidence) =>
+  findingsByGroup(evidence, ({ group }, all) => {
+    const reports = all.filter(({ bootShortage, isDiskFull }) => bootShortage ?? isDiskFull);
+    const reasons = reports.map(({ id, bootShortage, isDiskFull }) =>
+      isDiskFull
+        ? `${id} has no room for its downloads in /var/lib/muster-updates.`
+        : `${id} leaves packages out, because ${bootShortage}. It installs the others.`,
+    );
+    const remedies = reports.map(({ isDiskFull }) =>
+      isDiskFull
+        ? 'Make room on that disk. To see how full it is, run this there: df --output -h /var/lib/muster-updates'
+        : "Enlarge /boot, or purge a kernel that does not run. To list them, run this there: dpkg -l 'linux-image-*'",
+    );
+    return {
+      reports,
+      title: 'There is no room for updates on',
+      why: firstFewSentences(reasons, (reason) => reason).join('\n'),
+      remedy: [
+        ...new Set(remedies),
+        `Then wait for the next download, or install without the window: ${updatesCommand('start', group)}`,
+      ].join('\n'),
     };
   });
 

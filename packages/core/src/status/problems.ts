@@ -46,6 +46,7 @@ import {
   findOverdueUpdates,
   findStoppedPackageRollouts,
   findUnattendedUpgrades,
+  findUpdatesWithoutRoom,
 } from './package-problems.ts';
 import {
   findDuplicateCluster,
@@ -243,6 +244,7 @@ const finders = {
   'release-upgrade-failed': findFailedUpgrades,
   'rollback-lost': findLostRollbacks,
   'updates-overdue': findOverdueUpdates,
+  'updates-no-room': findUpdatesWithoutRoom,
   'apt-failing': findFailingApt,
   'unattended-upgrades': findUnattendedUpgrades,
   'other-rebooter': findOtherRebooters,

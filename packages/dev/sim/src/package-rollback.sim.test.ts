@@ -220,6 +220,29 @@ test('a version that was taken back is not tried again, but a later one is', asy
   expect([cluster.having('3').length, await cluster.problems()]).toEqual([2, []]);
 });
 
+test('an abandoned update continues with a later version, although its canary is gone', async () => {
+  await begin('2-offline');
+  await cluster.until(() => cluster.installers.length === 1);
+  cluster.host('m1').apt.undo.refusal = { code: 'files-damaged' };
+  await untilUndo('wanted');
+  await cluster.act('abandon');
+  await skipToNextFreeze();
+  expect((await cluster.rollout())?.stage).toBe('abandoned');
+  cluster.archive.set('app', '3');
+  await skipToNextFreeze();
+  expect((await cluster.rollout())?.pending).toEqual(['m2', 'm3']);
+});
+
+test('a single server that has lost its network gets a second attempt, and no third', async () => {
+  await begin('2-offline', 1);
+  await untilUndo('done');
+  expect((await cluster.rollout())?.canary).toHaveProperty('retryAt');
+  await cluster.act('start');
+  await cluster.until(() => cluster.installers.length === 2);
+  await untilUndo('done');
+  expect((await cluster.rollout())?.canary).not.toHaveProperty('retryAt');
+});
+
 async function withFaults(seed: number): Promise<void> {
   const random = new Random(seed);
   const bad = random.pick(['2-failing', '2-crashing']);

@@ -244,6 +244,7 @@ const machinePackages = optionalObject('Present if its group has `install`.', {
   grubNeedsDisk: optionalBoolean(
     'GRUB is left out, because it is not set up for a disk that exists.',
   ),
+  bootShortage: optionalString('How much room /boot lacks, if packages are left out for that.'),
   error: nullableString('Why the download or the installation has failed.'),
   undo: optionalObject('Present with `rollback`.', {
     state: enumOf(undoStates, {
@@ -254,6 +255,7 @@ const machinePackages = optionalObject('Present if its group has `install`.', {
       'Why it cannot take this update back, or could not take the next one back.',
     ),
     cause: optionalString('Why it has given the update up.'),
+    hasLostNetwork: optionalBoolean('The cause is that nothing has answered on its network.'),
     bootsOnce: optionalBoolean(
       'With `none`: the old kernel would return if a new one did not boot.',
     ),

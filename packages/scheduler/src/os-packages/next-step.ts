@@ -141,10 +141,15 @@ function endDownloads(context: PackageContext, stored: PackageUpdates): PackageS
   if (canary === undefined) return write({ ...updates, pending });
   const report = reportOf(canary.machine);
   if (awaitsLaterVersion(canary)) {
-    const hasFix = report?.plan.some(({ name, to }) => (canary.packages[name] ?? to) !== to);
-    if (hasFix !== true) return write({ ...updates, pending: [] });
+    const isMember = machines.includes(canary.machine);
+    const plans = (isMember ? [canary.machine] : machines).flatMap(
+      (id) => reportOf(id)?.plan ?? [],
+    );
+    const hasFix = plans.some(({ name, to }) => (canary.packages[name] ?? to) !== to);
+    if (!hasFix) return write({ ...updates, pending: [] });
     const { canary: _canary, ...next } = { ...updates, pending };
-    return write(isRolledBack(canary) ? next : { ...next, canary: canaryToRepair(canary) });
+    const needsRepair = isMember && !isRolledBack(canary);
+    return write(needsRepair ? { ...next, canary: canaryToRepair(canary) } : next);
   }
   if (pending.includes(canary.machine)) return write({ ...updates, pending });
   const why = `It could not download its updates: ${report?.error ?? 'it has not answered'}`;
@@ -159,7 +164,12 @@ function followMachine(context: PackageContext, updates: PackageUpdates, id: str
   const canary = updates.canary?.machine === id ? updates.canary : undefined;
   const { state, error, reverted, undo } = packageReportOf(snapshot, updates, id) ?? {};
   const fail = (why: string): PackageStep => stop(context, updates, id, why);
-  if (undo?.cause !== undefined) return fail(undo.cause);
+  // A single server cannot tell a broken network from an outage of the hosts that it asks.
+  const mayBeOutage = undo?.hasLostNetwork === true && snapshot.machines.size === 1;
+  if (undo?.cause !== undefined)
+    return mayBeOutage && canary
+      ? stopAndRetry(context, updates, canary, undo.cause)
+      : fail(undo.cause);
   if (state === 'failed') return fail(`The installation has failed: ${error}`);
   if (state === 'unavailable') return fail('Its downloaded packages are gone.');
   if (state === 'ready' && reboot?.state !== 'draining')
@@ -256,8 +266,17 @@ function endSoak(
   return write(withMachineUpdated({ ...rest, canary: passed }, id));
 }
 
-/** Stops the rollout. A soak can raise a false alarm, so versions that fail it get a second one. */
 function failSoak(
+  context: PackageContext,
+  updates: PackageUpdates,
+  canary: Canary,
+  why: string,
+): PackageStep {
+  return stopAndRetry(context, updates, canary, `During the soak, ${why}.`);
+}
+
+/** Stops the rollout for what may be a false alarm, so that these versions get a second attempt. */
+function stopAndRetry(
   context: PackageContext,
   updates: PackageUpdates,
   { machine, packages, release }: Canary,
@@ -270,7 +289,7 @@ function failSoak(
   const retryAt = Math.max(opensAt, at + minRetryDelayMs);
   const noted = { ...updates, failedSoak: { packages, at } };
   const retry = rollback && !isSecond && release === undefined ? { retryAt } : {};
-  return stop(context, noted, machine, `During the soak, ${why}.`, retry);
+  return stop(context, noted, machine, why, retry);
 }
 
 /** Stops the rollout at a machine, which takes the update back or from now on has to go first. */

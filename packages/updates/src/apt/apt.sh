@@ -15,11 +15,13 @@
 # - preferences: the pins with which the plan was made.
 # - download-errors: apt's output, if the freeze went on without a source or a package.
 # - grub-needs-disk: GRUB is left out, because its update would fail.
+# - boot-shortage: why a kernel or another package is left out for lack of room in /boot.
 # - versions: what was installed at the freeze, or after the installation.
 # - begun: dpkg may have run.
 # - installed: the boot id in which dpkg has succeeded.
 # - failing, security: their times say since when downloads fail and security updates wait.
 # - release, upgrading: see release.sh.
+# The file "disk-full" is beside the logs, and says that the last freeze had no room for the copy.
 set -eu
 
 readonly STEP="$1" FREEZE_ID="$2" ARGUMENT="$3" DIRECTORY="$4" LOGS="$5"
@@ -34,12 +36,17 @@ fail() {
   exit 1
 }
 
+end_step() {
+  cat "$LOG" >&3
+  [ "$STEP" != freeze ] || note_full_disk "$1"
+}
+
 # Runs a command in the directory of the copy. Its output goes to the log, and at the end to the
 # journal, which is kept open as descriptor 3.
 run_logged() {
   rm -f "$LOGS"/*.log
   exec 3>&1 >"$LOG" 2>&1 </dev/null
-  trap 'cat "$LOG" >&3' EXIT
+  trap 'end_step $?' EXIT
   # Lists of packages are split into words, and are no patterns.
   set -f
   mkdir -p "$DIRECTORY/lists/partial" "$DIRECTORY/archives/partial"

@@ -91,7 +91,7 @@ export class Apt implements PackageManager {
     // Ask systemd first. If a unit has ended by then, its files are complete.
     const running = await this.#running();
     const isFrozen = (await this.#read('frozen'))?.trim() === String(frozenAt);
-    const common = { frozenAt, ...(await this.#longTermFacts()) };
+    const common = { frozenAt, ...(await this.#longTermFacts()), ...(await this.#lackOfRoom()) };
     if (!isFrozen || running.freeze) {
       const empty = { ...common, plan: [], keptBack: [] };
       if (running.freeze || running.install) return { ...empty, state: 'downloading' };
@@ -198,6 +198,15 @@ export class Apt implements PackageManager {
       ...(failingSince !== undefined && { failingSince }),
       ...(securitySince !== undefined && { securitySince }),
       ...(isUnattended && { isUnattended }),
+    };
+  }
+
+  /** These facts last while the next freeze runs, so that their problem does not come and go. */
+  async #lackOfRoom(): Promise<Pick<PackageReport, 'bootShortage' | 'isDiskFull'>> {
+    const bootShortage = (await this.#read('boot-shortage'))?.trim();
+    return {
+      ...(bootShortage && { bootShortage }),
+      ...(existsSync(join(this.#options.logs, 'disk-full')) && { isDiskFull: true }),
     };
   }
 

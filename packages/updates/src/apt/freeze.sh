@@ -337,6 +337,22 @@ write_plan() {
   awk '/^Package:/ { name = $2 } /^Source:/ && $2 != name { print name, $2 }' records >source-packages
 }
 
+# Plans and downloads an ordinary update. Only a plan shows whether there is a new kernel.
+freeze_updates() {
+  local scope="$1" shortage
+  download_updates "$scope"
+  write_plan with_wanted
+  shortage=$(exclude_for_full_boot)
+  if [ -n "$shortage" ]; then
+    write_result boot-shortage "$shortage"
+    download_updates "$scope"
+    write_plan with_wanted
+  else
+    rm -f boot-shortage
+  fi
+  assert_no_partial_release
+}
+
 # Takes "all" or "security", the confirmed release or "-", and SOURCE=VERSION for each skip.
 step_freeze() {
   local scope="$1" release="$2" skip
@@ -370,11 +386,9 @@ step_freeze() {
   exclude_stale_grub
   if is_upgrade; then
     freeze_upgrade
+    rm -f boot-shortage
   else
-    download_updates "$scope"
-    write_plan with_wanted
-    assert_no_partial_release
-    assert_kernels_fit 1
+    freeze_updates "$scope"
   fi
   installed_bytes >needed-bytes
   list_versions >versions

@@ -13,6 +13,7 @@
 # - found, new: the sources as they were at the freeze, and as the installation writes them.
 # - old: the sources for the time after an undo, if they had been changed by hand beforehand.
 # - vendors, removals, holds: the sources that stay as they are, and two lists of packages.
+# - additions: the packages that are installed although no other needs them.
 # - sticky: lines of PACKAGE UNIT, for the programs of sticky units.
 # - needed-bytes: the free space that the installation needs.
 # - needs-undo: the installation must not begin unless the old files are kept.
@@ -115,15 +116,41 @@ change_sources() {
   done
 }
 
+# Turns the names of files in the private copy, which are on stdin, into a line of the system's paths.
+to_source_paths() {
+  local list parts file
+  eval "$(apt-config shell list Dir::Etc::SourceList/f parts Dir::Etc::SourceParts/d)"
+  sort -u | while read -r file; do
+    if [ "$file" = sources.list ]; then echo "$list"; else echo "$parts${file#*/}"; fi
+  done | xargs
+}
+
 assert_sources_answer() {
-  [ ! -e download-errors ] ||
-    fail "an upgrade needs all sources and packages. Check the name of the release, and correct or remove this source"
+  local files
+  [ -e download-errors ] || return 0
+  files=$(awk '/^Err:/ { print $2 }' download-errors |
+    grep -rlsF -f - sources.list sources.list.d | to_source_paths)
+  fail "an upgrade needs all sources and packages. Check the name of the release, and correct or remove this source${files:+ in: $files}"
+}
+
+# apt refuses to work once no source has its default release.
+assert_no_old_default() {
+  local from="$1" to="$2" default='' main parts files
+  eval "$(apt-config shell default APT::Default-Release main Dir::Etc::Main/f parts Dir::Etc::Parts/d)"
+  case $default in
+    *"$to"*) ;;
+    *"$from"* | *oldstable*)
+      files=$(grep -Rils '^[^#/]*Default-Release' "$main" "$parts" | xargs)
+      fail "APT::Default-Release keeps apt on $from. Remove that setting from: $files"
+      ;;
+  esac
 }
 
 # Makes the private copy lead to the next release. The lists of the present sources are read already.
 switch_sources() {
-  local from to
+  local from to left
   read -r from to <release/codenames
+  assert_no_old_default "$from" "$to"
   assert_sources_answer
   mv found release/found
   list_source_entries >release/entries
@@ -139,9 +166,10 @@ switch_sources() {
   update_lists
   assert_sources_answer
   list_source_entries >release/entries
-  if grep -E " $from(-[^ ]*)? [^ ]*\$" release/entries; then
-    fail "muster cannot change all of Debian's sources. Replace $from with $to in them by hand"
-  fi
+  # apt lists only the first of two equal entries, so the second one appears only now.
+  left=$(awk -v from="$from-" 'index($4 "-", from) == 1 { print $1 }' release/entries | to_source_paths)
+  [ -z "$left" ] ||
+    fail "muster cannot change all of Debian's sources. Remove an entry that is listed twice, or replace $from with $to by hand, in: $left"
   [ "${UPGRADE:-}" = forced ] || touch release/needs-undo
 }
 
@@ -159,14 +187,24 @@ assert_next_release() {
     fail "$to is Debian $new, and an upgrade cannot skip a release. Upgrade to Debian $((old + 1)) first"
 }
 
+# Succeeds if the machine has a package that is not on hold.
+has_package() {
+  package_state "$1" | grep -Ev ' (config-files|not-installed) ' | grep -q '^install '
+}
+
+# Prints the packages to which Debian 13 has moved files of this machine, and that nothing depends on.
+list_split_packages() {
+  grep -q '^bookworm ' release/codenames || return 0
+  if grep -qs '^[^#]' "$ROOT/etc/crypttab"; then echo systemd-cryptsetup; fi
+  if has_package tzdata; then echo tzdata-legacy; fi
+  if has_package docker.io; then echo docker-cli; fi
+  if has_package mariadb-client; then echo mariadb-client-compat; fi
+}
+
 # Runs a command with the arguments that make apt-get upgrade the whole system.
 with_full_upgrade() {
-  # Since Debian 13, systemd only recommends the package that opens encrypted disks.
-  if grep -qs '^[^#]' "$ROOT/etc/crypttab" && grep -q '^bookworm ' release/codenames; then
-    "$@" --fix-broken dist-upgrade systemd-cryptsetup
-  else
-    "$@" --fix-broken dist-upgrade
-  fi
+  # shellcheck disable=SC2046 # Each package becomes an argument.
+  "$@" --fix-broken dist-upgrade $(cat release/additions)
 }
 
 list_removals() {
@@ -239,8 +277,10 @@ assert_upgrade_fits() {
   local needed
   needed=$(cat release/needed-bytes)
   assert_free /usr $((needed + $1)) 'the upgrade'
+  has_new_kernel && [ -d "$ROOT/boot" ] || return 0
   # The old kernel gets a new initrd too.
-  assert_kernels_fit 2
+  needed=$(boot_bytes 2 2)
+  assert_free /boot "$needed" 'the new kernel'
 }
 
 # Plans, checks and downloads the upgrade, with the pins in the file "excluded".
@@ -248,6 +288,7 @@ freeze_upgrade() {
   local missing
   write_preferences <excluded
   list_updates all >allowed
+  list_split_packages >release/additions
   write_plan with_full_upgrade
   list_removals >release/removals
   apt-mark showhold >release/holds
@@ -334,6 +375,8 @@ install_upgrade() {
   [ ! -e release/needs-undo ] || [ -e "$ROOT/.muster-undo/run" ] ||
     fail 'the old files could not be kept, so the upgrade has not begun'
   assert_upgrade_fits 0
+  # A freeze of muster 0.6.0 lacks this file, and has added at most one package.
+  [ -e release/additions ] || awk '$1 == "systemd-cryptsetup" { print $1 }' plan >release/additions
   with_full_upgrade assert_only_frozen
   list_removals >release/removals-now
   if grep -Fxv -f release/removals release/removals-now; then

@@ -173,6 +173,34 @@ test('the removal of a package that is wanted or in use is refused', async () =>
   });
 });
 
+test('a package that Debian 13 has split off is added if the machine has its origin', async () => {
+  await publish('bookworm', '12', { tzdata: '' });
+  await sh(`dpkg -i ${pool('bookworm').directory}/stable/tzdata.deb`);
+  await publish('trixie', '13', { tzdata: '', 'tzdata-legacy': '', 'docker-cli': '' });
+  await freeze();
+  await install();
+  expect(await installed()).toBe('app=13 base-files=13 libnew=13 tzdata=13 tzdata-legacy=13');
+});
+
+test('an upgrade that muster 0.6.0 has frozen keeps its plan', async () => {
+  put('root/etc/crypttab', 'data /dev/sdb none\n');
+  await publish('trixie', '13', { 'systemd-cryptsetup': '' });
+  await freeze();
+  await sh(`rm ${box.base}/copy/release/additions`);
+  await install();
+  expect(await installed()).toBe('app=13 base-files=13 libnew=13 systemd-cryptsetup=13');
+});
+
+test.each([
+  ['sources.list.d/twice.list', () => list('bookworm')],
+  ['sources.list.d/dead.list', () => `deb [trusted=yes] ${box.url}/dead bookworm main\n`],
+  ['apt.conf.d/99release', () => 'APT::Default-Release "bookworm";\n'],
+  ['apt.conf.d/99pattern', () => 'APT { Default-Release "/^bookworm(|-security)$/"; };\n'],
+])('a refusal names %s', async (file, text) => {
+  put(`root/etc/apt/${file}`, text());
+  expect(await refusal()).toContain(`: ${inRoot(`etc/apt/${file}`)}`);
+});
+
 test('a partial upgrade is refused', async () => {
   await sh('apt-mark hold app');
   expect(await refusal()).toMatch(/leave packages behind.*: app$/);

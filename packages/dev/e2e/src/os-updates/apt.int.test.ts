@@ -115,6 +115,7 @@ test('the freeze fails if no source can be read, since the time of the first fai
   rmSync(box.repository.directory, { recursive: true });
   const first = await freeze();
   expect(first).toMatchObject({ state: 'unavailable', error: expect.stringMatching(/^E: /) });
+  expect(first).not.toHaveProperty('isDiskFull');
   expect(first?.failingSince).toBeGreaterThan(0);
   expect((await freeze())?.failingSince).toBe(first?.failingSince);
   await new AptRepository(box.repository.directory).publish('app', '1');
@@ -341,8 +342,9 @@ test('an update that would need a removal holds back only itself', async () => {
   expect(await installed()).toBe('added=2 libold=1 other=2 recommender=1 sibling=2 user=1');
 });
 
-test('a new kernel needs room in /boot, where one that will be removed counts as free', async () => {
+test('a kernel without room in /boot is left out, and one that will be removed counts as free', async () => {
   await have(
+    'app',
     'linux-image-amd64',
     'linux-image-1.0.0-1',
     'linux-image-1.0.0-2',
@@ -355,10 +357,49 @@ test('a new kernel needs room in /boot, where one that will be removed counts as
   put('root/boot/vmlinuz-1.0.0-3', '');
   put('bin/stat', '#!/bin/sh\necho "10 * 1048576"');
   await sh(`cd ${box.base}/root/boot; truncate -s 8M vmlinuz-1.0.0-3 initrd.img-1.0.0-3`);
-  expect(await planned('all')).toContain('needs 16 MB in /boot, which has 10 MB free');
+  await box.repository.publish('app', '2', security);
+  const bootShortage = 'the new kernel needs 16 MB in /boot, which has 10 MB free';
+  expect(await freeze()).toMatchObject({
+    plan: [{ name: 'app' }],
+    keptBack: ['linux-image-amd64'],
+    bootShortage,
+  });
+  await install();
+  expect(await aptIn('next').report(box.frozenAt, [])).toMatchObject({
+    state: 'booted',
+    bootShortage,
+  });
   await sh('apt-mark auto linux-image-1.0.0-1');
-  expect(await freeze()).toMatchObject({ state: 'ready' });
+  expect(await freeze()).not.toHaveProperty('bootShortage');
   expect(await sh(`cat ${box.base}/copy/needed-bytes`)).toBe(String(2 << 20));
+});
+
+test('packages that rebuild the initrd are left out while /boot has no room for a second one', async () => {
+  const files = { '/DEBIAN/triggers': 'activate-noawait update-initramfs\n' };
+  await box.repository.publish('udev', '1', { files });
+  await sh(`dpkg -i ${box.repository.directory}/stable/udev.deb`);
+  await have('app');
+  for (const name of ['app', 'udev']) await box.repository.publish(name, '2', security);
+  put('root/boot/vmlinuz-1', '');
+  await sh(`cd ${box.base}/root/boot; truncate -s 8M vmlinuz-1 initrd.img-1`);
+  put('bin/stat', '#!/bin/sh\necho "7 * 1048576"');
+  expect(await freeze('security')).toMatchObject({
+    plan: [{ name: 'app' }],
+    keptBack: ['udev'],
+    bootShortage: 'a new initrd needs 8 MB in /boot, which has 7 MB free',
+  });
+  put('bin/stat', '#!/bin/sh\necho "8 * 1048576"');
+  expect(await planned('security')).toBe('app=2 udev=2');
+});
+
+test('a download without room is reported as that, until a freeze has succeeded', async () => {
+  await have('app');
+  await box.repository.publish('app', '2');
+  await sh(`cd ${box.repository.directory}/stable
+    sed -i 's/^Size: .*/Size: 900000000000000/' Packages; rm Release`);
+  expect(await freeze()).toMatchObject({ state: 'unavailable', isDiskFull: true });
+  await box.repository.index();
+  expect(await freeze()).not.toHaveProperty('isDiskFull');
 });
 
 test("Ubuntu's boot loader is left out while its EFI partition does not exist", async () => {

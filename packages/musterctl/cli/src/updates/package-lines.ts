@@ -45,6 +45,15 @@ export function packageSettings(rollout: Rollout): string {
   return `install=${install ?? 'off'} soak=${soak}${rollback ? ` rollback=${rollbackSetting(rollout)}` : ''}${release ? ` release=${release}` : ''}`;
 }
 
+/** Warns if a group installs packages, but could not take them back. */
+export function missingRollbackLines(body: OsUpdatesBody, group: string): string[] {
+  const rollout = body.packageRollouts?.find((each) => each.group === group);
+  if (!rollout?.install || rollout.rollback) return [];
+  return [
+    `warning: the group ${group} has no rollback, so a machine keeps a failed update until you repair it. To change that: ${updatesCommand('set', group)} rollback=packages`,
+  ];
+}
+
 export function listSkippedVersions(versions: PackageSkipsBody['versions']): string {
   return versions.map(({ source, version }) => `${source} ${version}`).join(', ');
 }
@@ -90,6 +99,8 @@ function leftOutLines({ skipped = [] }: Rollout, rows: readonly Row[]): string[]
     lines.push(`Left out (held, skipped, unavailable or in conflict): ${keptBack.join(', ')}`);
   for (const [error, some] of groupBy(rows, ({ packages }) => packages?.sourceError ?? ''))
     if (error !== '') lines.push(`A source is left out on ${where(some)}: ${error}`);
+  for (const [shortage, some] of groupBy(rows, ({ packages }) => packages?.bootShortage ?? ''))
+    if (shortage !== '') lines.push(`Packages are left out on ${where(some)}: ${shortage}.`);
   if (withoutGrub.length > 0)
     lines.push(
       `GRUB is left out on ${where(withoutGrub)}, because it is not set up for a disk that exists. Run this there: dpkg-reconfigure grub-pc (with EFI on Ubuntu: shim-signed)`,
@@ -109,7 +120,7 @@ function stageLines({ stage, group, canary, pending }: Rollout, { now }: Display
   const inWords = (at: number): string => formatTimeSpan(roundSpan(Math.max(0, at - now)));
   if (stage === 'abandoned')
     return [
-      `The rollout is abandoned until ${command('start')}, or until ${machine} has an update for one of: ${list}`,
+      `The rollout is abandoned until ${command('start')}, or until there is an update for one of: ${list}`,
     ];
   if (stage === 'stopped') {
     const ways = '`musterctl status` lists the ways to continue.';

@@ -13,6 +13,7 @@ const updateProblemCodes: ReadonlySet<string> = new Set<ClusterProblemCode>([
   'release-upgrade-failed',
   'rollback-lost',
   'updates-overdue',
+  'updates-no-room',
   'apt-failing',
   'unattended-upgrades',
   'other-rebooter',

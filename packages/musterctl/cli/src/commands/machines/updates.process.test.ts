@@ -47,6 +47,15 @@ test('updates are off until they are set, and keep their settings over a pause',
   );
 });
 
+test('install= warns of a missing rollback, unless the command itself has chosen that', async () => {
+  cli.cluster.addMachine(m1, '10.0.0.1', { system: { ...system, hasApt: true } });
+  const set = (...words: string[]) => cli.musterctl('updates', 'set', 'install=all', ...words);
+  expect((await set()).err).toMatch(/has no rollback.*: musterctl updates set rollback=packages/);
+  expect(await set('rollback=off')).toMatchObject({ status: 0, err: '' });
+  await set('rollback=packages');
+  expect(await set()).toMatchObject({ status: 0, err: '' });
+});
+
 test.each(['slots=0', 'slot=1', 'settle=soon', 'window=Sat', 'workers'])(
   'updates set %s is refused',
   async (word) => {
