@@ -85,6 +85,7 @@ exclude_for_full_boot() {
 # message may be lost with it, so both the log and the disk are asked.
 note_full_disk() {
   local status="$1" errors='No space left on device|Disk quota exceeded|enough free space in'
+  # shellcheck disable=SC2153 # apt.sh sets DIRECTORY.
   if [ "$status" = 0 ] && [ ! -e download-errors ]; then
     rm -f "$LOGS/disk-full"
   elif grep -Eq "$errors" "$LOG" || [ "$(free_bytes "$DIRECTORY")" -lt $((16 << 20)) ]; then
