@@ -134,7 +134,7 @@ const texts = {
   unknown: {
     why: 'They have joined after the backup was made. Their units keep running.',
     remedy:
-      'Create a token here, for a server or a worker: musterctl token create ROLE\nThen run there: musterctl join ADDRESS TOKEN',
+      'Create a token here, with the role worker or server: musterctl token create worker\nThen run there: musterctl join ADDRESS TOKEN',
   },
 } as const;
 
