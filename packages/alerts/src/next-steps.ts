@@ -1,8 +1,8 @@
 import { detailsHintOf } from '@muster/core';
 import type { clusterProblemsOf } from '@muster/core';
 
-/** The steps of one alert fit into the shortest message, together with its title. */
-const maxLength = 1200;
+/** The steps of one alert fit into the shortest message, with its title and packages. */
+const maxLength = 1100;
 
 export const statusStep = 'See all steps: musterctl status';
 

@@ -189,6 +189,8 @@ function headlineOf({ state, code, title, down = [] }: AlertEvent): string {
   return `Ended: ${title}\n  But ${clause}, for another reason: musterctl status`;
 }
 
-function stepsOf({ remedy = statusStep }: AlertEvent): string {
-  return `\n${remedy}`.replaceAll('\n', '\n  ');
+function stepsOf({ code, remedy = statusStep, recovery = [] }: AlertEvent): string {
+  // The steps after a rollback speak of packages, which the first line of `recovery` names.
+  const packages = code === 'packages-stopped' ? recovery.slice(0, 1) : [];
+  return ['', ...packages, remedy].join('\n').replaceAll('\n', '\n  ');
 }

@@ -3,6 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { MadeUpCluster } from '../../../../api/src/testing/made-up-cluster.ts';
 import { buildCluster } from './cluster.ts';
 import type { Cluster, ClusterResponses } from './cluster.ts';
+import { instanceOrder, projectHealth } from './project.ts';
 import { operationsInProgress } from './under-way.ts';
 
 const origin = { by: 'root@ams-01' };
@@ -41,6 +42,17 @@ async function read(more: Partial<ClusterResponses> = {}): Promise<Cluster> {
 
 const statusesIn = ({ units }: Cluster): object =>
   Object.fromEntries([...units].map(([name, { status }]) => [name, status]));
+
+test('a project lists its database before the backup, and counts no timer', async () => {
+  for (const name of ['db-backup.service', 'db-backup.timer']) made.addUnit(name, 1);
+  for (const name of ['db.service', 'db-backup.service', 'db-backup.timer'])
+    made.setProject(name, 'shop');
+  for (const name of ['db.service', 'db-backup.service']) made.fail(name, 1);
+  const project = { project: 'shop', state: 'done' } as Parameters<typeof projectHealth>[1];
+  const { copies, instances } = projectHealth(await read(), project, []);
+  expect(copies.toSorted(instanceOrder)[0]?.unit).toBe('db.service');
+  expect(instances).toBe('0 of 2 instances up');
+});
 
 test('a copy has the status of its condition; with an older musterd, an end is not judged', async () => {
   const dead = { activeState: 'inactive', subState: 'dead' };

@@ -3,9 +3,9 @@ import type { ProjectsBody } from '@muster/protocol';
 import type { Cluster, Copy } from './cluster.ts';
 import { concernsRoute, mainProblems } from './problems.ts';
 import type { Problem } from './problems.ts';
-import { worseStatus } from './status.ts';
+import { problemsFirst, worseStatus } from './status.ts';
 import type { DisplayStatus, Route } from './status.ts';
-import { formatNumber, joinWithDots } from './text.ts';
+import { formatNumber, joinWithDots, naturalOrder } from './text.ts';
 
 export type Project = ProjectsBody['projects'][number];
 
@@ -15,7 +15,7 @@ interface ProjectHealth {
   readonly status: DisplayStatus;
   /** The outcome of the current revision, such as `deployed` or `failed`. */
   readonly outcome: string;
-  /** A phrase such as `4 of 5 instances up`. Finished jobs and stopped units do not count. */
+  /** A phrase such as `4 of 5 instances up`. Timers, their jobs and stopped units do not count. */
   readonly instances: string;
 }
 
@@ -28,7 +28,10 @@ export function projectHealth(
 ): ProjectHealth {
   const own = [...units.values()].filter(({ body }) => body.project === project.project);
   const copies = own.flatMap((unit) => unit.copies);
-  const wanted = copies.filter(({ status }) => status !== 'idle');
+  const wanted = own
+    .filter(({ body }) => body.desiredState === 'launched' && !body.name.endsWith('.timer'))
+    .flatMap((unit) => unit.copies)
+    .filter(({ status }) => status !== 'idle');
   const up = wanted.filter(({ status }) => status === 'up').length;
   const stuck = project.stuckAt?.code === 'failed' ? 'failed' : 'stuck';
   const ownRoutes = routes.filter((route) => route.project === project.project);
@@ -55,6 +58,12 @@ export function projectHealth(
     outcome: { done: 'deployed', rolling: 'deploying', stuck }[project.state],
     instances: `${formatNumber(up)} of ${formatNumber(wanted.length)} instances up`,
   };
+}
+
+/** Sorts problems first, and a service before the units that are named after it, as its backup is. */
+export function instanceOrder(a: Copy, b: Copy): number {
+  const stem = ({ unit }: Copy): string => unit.slice(0, unit.lastIndexOf('.'));
+  return problemsFirst(a, b) || naturalOrder(stem(a), stem(b)) || naturalOrder(a.unit, b.unit);
 }
 
 /** Says where a revision comes from. The text is empty if it was not applied from git. */

@@ -1,7 +1,7 @@
 import { machineName } from '../model/cluster.ts';
 import type { Copy } from '../model/cluster.ts';
-import { problemsFirst } from '../model/status.ts';
-import { naturalOrder, shortUnitName } from '../model/text.ts';
+import { instanceOrder } from '../model/project.ts';
+import { shortUnitName } from '../model/text.ts';
 import { ShowMoreList } from './controls.tsx';
 import { CopyState, RowLink } from './copy-row.tsx';
 import { usePage } from './hooks.ts';
@@ -14,7 +14,7 @@ export function InstanceTable({ project, copies }: { project: string; copies: re
   const { cluster } = usePage();
   const { value, problem } = useResourceUsage('project', project);
   const usage = new Map(value?.copies.map((each) => [`${each.unit} ${each.machine}`, each]));
-  const sorted = copies.toSorted((a, b) => problemsFirst(a, b) || naturalOrder(a.unit, b.unit));
+  const sorted = copies.toSorted(instanceOrder);
   const row = (copy: Copy) => {
     const { unit, machine, status } = copy;
     const used = usage.get(`${unit} ${machine}`);
