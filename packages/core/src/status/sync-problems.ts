@@ -34,7 +34,7 @@ export const findFailingSyncs: ProblemFinder = (evidence) => {
       subject: project,
       title: `The project ${project} gets no commits from ${ref} until a sync succeeds`,
       why: `${cause} has failed.`,
-      remedy: `See why the last sync has failed: musterctl rollout log ${project}`,
+      remedy: 'Once the cause is corrected, the next sync catches up.',
       project,
       causedBy: cause,
     };
