@@ -1,7 +1,7 @@
 // npm's `prepare` script. It builds the programs for `npm pack` and for `npm install -g`, also from
 // a git URL. For `npm ci` and `npm install` in a checkout it does nothing.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, realpathSync, unlinkSync } from 'node:fs';
+import { existsSync, mkdirSync, realpathSync, statSync, unlinkSync, utimesSync } from 'node:fs';
 import path from 'node:path';
 
 const root = path.resolve(import.meta.dirname, '../..');
@@ -28,13 +28,23 @@ function replaceLinkToClone() {
   mkdirSync(installed);
 }
 
+/**
+ * Installs the dependencies if they are missing, or older than the lock file, as after a `git pull`.
+ * This takes the versions of the lock file, like `npm ci`. It also works with a registry that lacks
+ * the packages for other platforms.
+ */
+function installDependencies() {
+  const installed = path.join(root, 'node_modules/.package-lock.json');
+  const changedAt = (file) => statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  const isCurrent = changedAt(installed) >= changedAt(path.join(root, 'package-lock.json'));
+  if (isCurrent && existsSync(path.join(root, 'node_modules/esbuild'))) return;
+  const here = ['--global=false', '--location=project', '--dry-run=false', '--package-lock'];
+  node(env.npm_execpath, 'install', '--no-save', '--ignore-scripts', '--include=dev', ...here);
+  utimesSync(installed, new Date(), new Date());
+}
+
 if (isGlobal || isTemporaryClone || ['pack', 'publish'].includes(env.npm_command)) {
-  if (!existsSync(path.join(root, 'node_modules/esbuild'))) {
-    // This takes the versions of the lock file, like `npm ci`. It also works with a registry that
-    // lacks the packages for other platforms.
-    const here = ['--global=false', '--location=project', '--dry-run=false', '--package-lock'];
-    node(env.npm_execpath, 'install', '--no-save', '--ignore-scripts', '--include=dev', ...here);
-  }
+  installDependencies();
   node('scripts/build/bundle.mjs');
   if (isTemporaryClone) replaceLinkToClone();
 }

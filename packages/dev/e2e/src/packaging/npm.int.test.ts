@@ -1,5 +1,5 @@
-// needs: libdeflate
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+// needs: libdeflate commit:8d2aef9dd
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname } from 'node:path';
 import { builds, repository, sh, version } from '@muster/lab/packages';
@@ -22,6 +22,24 @@ const installed = () =>
   );
 const versions = `musterctl version ${version}\nmusterd ${version}`;
 const complete = `${versions}\nCHANGELOG.md LICENSE README.md SECURITY.md dist docs package.json packaging units`;
+
+/** The README's lines that install from a checkout and from a URL, with the scratch prefix. */
+const [fromCheckout = '', fromUrl = ''] = readFileSync(`${repository}/README.md`, 'utf8')
+  .split('\n')
+  .filter((line) => line.includes('npm install -g'));
+const inScratch = (line: string) => line.replace('~/.local', `${scratch}/prefix`);
+const trust = 'NODE_EXTRA_CA_CERTS=$TEST_CA_CERTS';
+
+// The workspaces were moved after 0.6.0, so its node_modules cannot build a later commit.
+test("the README's line upgrades a checkout that has installed 0.6.0 [nightly]", async () => {
+  await sh(`git clone -q '${repository}' clone && git -C clone checkout -q 8d2aef9dd`, scratch);
+  const installCheckout = () =>
+    sh(`export ${trust}; ${inScratch(fromCheckout)}`, `${scratch}/clone`);
+  await installCheckout();
+  await sh('git checkout -q -', `${scratch}/clone`);
+  await installCheckout();
+  expect(await installed()).toBe(complete);
+});
 
 test('the .tgz gives both programs and the manual, without dependencies [nightly]', async () => {
   await sh(`scripts/package tgz --out ${scratch}`);
@@ -66,7 +84,7 @@ test.each([
 // These download all dependencies several times, which is too slow for `npm run test:lab`.
 for (const major of builds === undefined ? [] : [10, 11, 12]) {
   describe(`npm ${major}`, () => {
-    const trust = 'NODE_EXTRA_CA_CERTS=$TEST_CA_CERTS';
+    let variables: string;
     let npm: string;
     beforeEach(async () => {
       await sh(
@@ -75,12 +93,14 @@ for (const major of builds === undefined ? [] : [10, 11, 12]) {
       );
       // npm 12 does not run on Node.js 20.
       const node = major < 12 ? dirname(process.execPath) : await sh('scripts/package --node');
-      npm = `${trust} PATH=${scratch}/tool/node_modules/.bin:${node}:$PATH npm`;
+      variables = `${trust} PATH=${scratch}/tool/node_modules/.bin:${node}:$PATH`;
+      npm = `${variables} npm`;
     });
 
-    test('installs what `npm pack` makes of a fresh clone', async () => {
-      await sh(`cd clone; ${npm} pack --pack-destination ..; cd ..; rm -rf clone`, scratch);
-      await install(npm, './*.tgz');
+    test("installs and upgrades with the README's line for a URL", async () => {
+      const line = inScratch(fromUrl).replace('URL', `file://${scratch}/clone`);
+      await sh(`export ${variables} TMPDIR=${scratch}; ${line} && ${line}`, scratch);
+      await sh('rm -rf clone tmp.*', scratch);
       expect(await installed()).toBe(complete);
     });
 
