@@ -195,6 +195,7 @@ export type {
 } from './model/machine.ts';
 export type { BackupFault, ExistingDiskImage, LowDataDisk } from './model/machine.ts';
 export { machineDisplayNames } from './model/machine-names.ts';
+export type { Reachability, ReachedMachine } from './model/reachability.ts';
 export {
   drainStates,
   rebootLoopRemedy,

@@ -39,6 +39,7 @@ export function createScheduler(
     leases: registry.leases,
     members: registry.members,
     copyTraffic: services.api.copyTraffic,
+    probeApi: services.api.probeApi,
     servers: services.member?.servers,
     clock,
     log: log.child({ component: 'scheduler' }),

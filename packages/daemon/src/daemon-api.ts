@@ -1,5 +1,6 @@
 import { createApiServer, formatListenAddress } from '@muster/api';
 import type { ApiServer, ApiServerOptions, InheritedSocket } from '@muster/api';
+import { fetchServerTime } from '@muster/client';
 import type { ControlContext } from '@muster/control/common/context';
 import { createPeers } from '@muster/control/common/peers';
 import type { Peers, TlsMaterial } from '@muster/control/common/peers';
@@ -70,6 +71,14 @@ export class DaemonApi {
 
   readonly copyTraffic = (snapshot: ClusterSnapshot, signal: AbortSignal) =>
     collectCopyTraffic(snapshot, this.control, signal);
+
+  /** Uses a new connection, because a firewall lets the kept ones of `peers` pass. */
+  readonly probeApi = async (url: string, signal: AbortSignal): Promise<boolean> => {
+    // A machine publishes its own URL, and must not choose what this one requests.
+    if (!/^https?:/.test(url) || !URL.canParse(url)) return false;
+    const options = { signal, ...(this.#tls !== null && { tls: this.#tls }) };
+    return (await fetchServerTime(new URL(url).origin, options)) !== null;
+  };
 }
 
 function nullIfNoRoom(error: unknown): null {

@@ -27,6 +27,8 @@ export class RebootController {
   readonly #loop: ReconcileLoop;
   readonly #rebooter: Rebooter;
   #membersReadAt = -Infinity;
+  /** The failed units that were muster's at the last look. Their files may be gone since. */
+  #ownFailed: ReadonlySet<string> = new Set();
 
   constructor(options: RebootControllerOptions) {
     const { clock, log } = options;
@@ -101,11 +103,15 @@ export class RebootController {
 
   async #failedUnits(): Promise<readonly string[]> {
     const { host, systemd } = this.#options;
+    // The agent may add or remove a unit while systemd is asked, so the files are listed twice.
+    const before = await systemd.files();
     const failed = await host.failedUnits();
-    if (failed.length === 0) return failed;
-    const own = await systemd.files();
-    const isOwn = (name: string): boolean => own.has(name) || own.has(name.replace(/@.*\./, '@.'));
-    const ofHost = failed.filter((name) => !isOwn(name));
+    const after = failed.length === 0 ? before : await systemd.files();
+    const hasFile = (name: string): boolean => before.has(name) || after.has(name);
+    const isOwn = (name: string): boolean =>
+      this.#ownFailed.has(name) || hasFile(name) || hasFile(name.replace(/@.*\./, '@.'));
+    this.#ownFailed = new Set(failed.filter(isOwn));
+    const ofHost = failed.filter((name) => !this.#ownFailed.has(name));
     return ofHost.sort().slice(0, maxFailedUnits);
   }
 }

@@ -10,6 +10,7 @@ import type { Policy } from '../model/cluster-settings.ts';
 import type { Credential } from '../model/credential.ts';
 import type { EncryptionSettings } from '../model/encryption.ts';
 import type { FirewallSettings } from '../model/firewall.ts';
+import type { Reachability } from '../model/reachability.ts';
 import type { StickyPin } from '../model/pin.ts';
 import type { JobRuns } from '../model/job-run.ts';
 import type { StoredLimits } from '../model/limits.ts';
@@ -89,6 +90,8 @@ export interface ClusterSnapshot {
   readonly leader: Leader | null;
   /** Null if the brake has never stopped failover in this cluster. */
   readonly brake: Brake | null;
+  /** Null if no leader has reached the API of another machine. */
+  readonly reachability: Reachability | null;
   /** Null if no operator has set a policy. */
   readonly policy: Policy | null;
   readonly firewall: FirewallSettings | null;

@@ -10,6 +10,7 @@ import type { Rebalance, RequestedMove } from '../model/move.ts';
 import type { AlertState } from '../model/notify.ts';
 import type { PackageUpdates } from '../model/package-updates.ts';
 import type { Project } from '../model/project.ts';
+import type { Reachability } from '../model/reachability.ts';
 import type { RouteHost, AcmeAccount } from '../model/route.ts';
 import type { TimerWrite } from '../model/timer.ts';
 import type { Digest } from '../model/bundle.ts';
@@ -130,6 +131,8 @@ export interface Leadership {
   writeAddresses(changes: readonly UnitAddressesWrite[]): Promise<Revision | null>;
   /** Writes the brake. `expect` is the record's current mod revision, or 0 if there is none. */
   writeBrake(brake: Omit<Brake, 'modRevision'>, expect: Revision): Promise<CommitResult>;
+  /** Writes the record, unless it has changed since its `modRevision`. */
+  writeReachability(record: Reachability): Promise<CommitResult>;
   /** Writes the rebalance, or removes it if null. `expect` is as in `writeBrake`. */
   writeRebalance(
     rebalance: Omit<Rebalance, 'modRevision'> | null,

@@ -70,6 +70,7 @@ const firstVersions = {
   syncTokens: 24,
   previewVariables: 24,
   dataCopies: 24,
+  reachability: 24,
   attempts: 24,
   logReaders: 24,
   deployMessages: 24,

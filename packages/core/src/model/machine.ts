@@ -64,7 +64,7 @@ export interface Capacity {
  * - 23: `source` in `project/<name>`, `original` and `wayBack` in `data-operation/<unit>`, `closesEtcd` in `firewall`,
  *   `isRouteOnly` in routes
  * - 24: `machine-data/<machine>`, and `copy` and `previous` in `data-operation/<unit>`
- *   `attempt/<project>`
+ *   `attempt/<project>`, `reachability`
  */
 export const recordVersion = 24;
 

@@ -100,6 +100,7 @@ export function canaryToRepair(canary: Canary, report?: PackageReport): Canary {
   const optional = {
     ...(sources && { sources }),
     ...(unitFiles && { unitFiles }),
+    ...(canary.wasReachable && { wasReachable: canary.wasReachable }),
     ...(isRepair && { isRepair }),
     ...(release && { release }),
   };

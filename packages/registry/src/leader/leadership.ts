@@ -9,6 +9,7 @@ import type {
   Maintenance,
   AlertState,
   PlacementChange,
+  Reachability,
   Rebalance,
   RequestedMove,
   Revision,
@@ -39,6 +40,7 @@ import { encodeRequestedMoves, encodeRebalance } from '../records/move-codec.ts'
 import { encodePackageUpdates } from '../records/package-codec.ts';
 import { encodeNotified } from '../records/notify-codec.ts';
 import { rolloutWrites } from '../records/project-writes.ts';
+import { encodeReachability } from '../records/reachability-codec.ts';
 import { encodeRestore, keptCopyReleaseWrite } from '../records/restore-codec.ts';
 import { machineLossWrite, unitRecordWrite } from '../records/unit-writes.ts';
 import { encodeRouteHost } from '../records/route-codec.ts';
@@ -141,6 +143,11 @@ export class EtcdLeadership implements Leadership {
 
   async writeBrake(brake: Omit<Brake, 'modRevision'>, expect: Revision): Promise<CommitResult> {
     return this.#one(recordWrite(this.#options.keys.brake, expect, brake, encodeBrake));
+  }
+
+  async writeReachability(record: Reachability): Promise<CommitResult> {
+    const key = this.#options.keys.reachability;
+    return this.#one(recordWrite(key, record.modRevision, record, encodeReachability));
   }
 
   async writeRebalance(

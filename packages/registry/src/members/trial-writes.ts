@@ -21,6 +21,7 @@ const productionKinds: ReadonlySet<ParsedKey['type']> = new Set([
   'notify',
   'packages',
   'placement',
+  'reachability',
   'rebalance',
   'release',
   'serverTurn',

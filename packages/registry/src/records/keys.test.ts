@@ -8,6 +8,7 @@ test.each([
   ['the cluster record', keys.cluster, '/muster/cluster', { type: 'cluster' }],
   ['the leader', keys.leader, '/muster/leader', { type: 'leader' }],
   ['the audit record', keys.audit, '/muster/audit', { type: 'audit' }],
+  ['reachability', keys.reachability, '/muster/reachability', { type: 'reachability' }],
   ['the brake', keys.brake, '/muster/brake', { type: 'brake' }],
   ['a rebalance', keys.rebalance, '/muster/rebalance', { type: 'rebalance' }],
   ['the last claim', keys.lastClaim, '/muster/last-claim', { type: 'lastClaim' }],

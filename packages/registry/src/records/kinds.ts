@@ -16,6 +16,7 @@ import { parseMaintenance, parseServerTurn, parseUpdateGroup } from './maintenan
 import { parseRequestedMoves, parseRebalance } from './move-codec.ts';
 import { parseNotified, parseNotify } from './notify-codec.ts';
 import { parsePackageUpdates } from './package-codec.ts';
+import { parseReachability } from './reachability-codec.ts';
 import { parseKeptCopyRelease, parseRestore } from './restore-codec.ts';
 import {
   parseAcmeAccount,
@@ -41,6 +42,7 @@ export const recordKinds = {
   leader: singletonRecordKind('leader', codec.parseLeader, { field: 'leader', hasEvents }),
   audit: singletonRecordKind('audit', parseAudit, { hasEvents }),
   brake: singletonRecordKind('brake', codec.parseBrake, { field: 'brake', hasEvents }),
+  reachability: singletonRecordKind('reachability', parseReachability, { field: 'reachability' }),
   policy: singletonRecordKind('policy', codec.parsePolicy, { field: 'policy', hasEvents }),
   firewall: singletonRecordKind('firewall', codec.parseFirewall, { field: 'firewall', hasEvents }),
   encryption: singletonRecordKind('encryption', parseEncryption, {

@@ -71,6 +71,7 @@ const readCanary = field.object<Canary>({
   sources: field.optional((f, name) => f.texts(name)),
   excused: field.texts,
   unitFiles: field.optional(field.texts),
+  wasReachable: field.trueOrAbsent,
   soak: field.optional(
     field.object({
       bootId: field.text,

@@ -21,6 +21,7 @@ import { encodeMaintenance, encodeServerTurn, encodeUpdateGroup } from './mainte
 import { encodeRequestedMoves, encodeRebalance } from './move-codec.ts';
 import { encodeBackupStorage } from './backup-storage-codec.ts';
 import { encodeNotified, encodeNotify } from './notify-codec.ts';
+import { encodeReachability } from './reachability-codec.ts';
 import { encodeRestore, keptCopyReleaseWrite } from './restore-codec.ts';
 import { encodeAcmeAccount, encodeRouteHost } from './route-codec.ts';
 import { encodeRuns } from './run-codec.ts';
@@ -55,6 +56,7 @@ const encoders: {
     encodeLeader(leader, nonce).replace(`:${recordVersion},`, `:${leader.recordVersion},`),
   audit: encodeAudit,
   brake: codec.encodeBrake,
+  reachability: encodeReachability,
   policy: codec.encodePolicy,
   rebalance: encodeRebalance,
   moves: ({ moves }, nonce) => encodeRequestedMoves(moves, nonce),

@@ -10,15 +10,12 @@ import { rebootTaskWrite } from './reboot-coordinator.ts';
 import type { TermContext } from './scheduler-options.ts';
 import { earliestDeadline } from '../placement/up-timer.ts';
 
-/** A canary that is unreachable for this long stops the rollout. */
-const absenceLimitMs = 60_000;
-
 /** Carries out the steps of package rollouts, for one term of a leader. */
 export class PackageController {
   readonly #context: TermContext;
   readonly #errors: ErrorCounter;
-  /** Since when each canary has been absent, in boot-clock ms. */
-  #absentSince: ReadonlyMap<string, number> = new Map();
+  /** Since when each condition of `hasLasted` has held, in boot-clock ms. */
+  #since: ReadonlyMap<string, number> = new Map();
 
   constructor(context: TermContext, errors: ErrorCounter) {
     this.#errors = errors;
@@ -31,20 +28,20 @@ export class PackageController {
    */
   async advance(model: () => Model): Promise<number | null> {
     const { view, clock, log } = this.#context;
-    const absentSince = new Map<string, number>();
+    const since = new Map<string, number>();
     const deadlines: number[] = [];
-    const isLongAbsent = (id: string): boolean => {
-      const since = this.#absentSince.get(id) ?? clock.monotonic();
-      absentSince.set(id, since);
-      deadlines.push(since + absenceLimitMs);
-      return clock.monotonic() >= since + absenceLimitMs;
+    const hasLasted = (condition: string, ms: number): boolean => {
+      const first = this.#since.get(condition) ?? clock.monotonic();
+      since.set(condition, first);
+      deadlines.push(first + ms);
+      return clock.monotonic() >= first + ms;
     };
     for (const group of Array.from(view.snapshot().packageUpdates.keys())) {
       const [snapshot, at] = [view.snapshot(), clock.now()];
       const updates = snapshot.packageUpdates.get(group);
       if (updates === undefined) continue;
       const errorCounts = (of: Model) => this.#errors.follow(of);
-      const step = nextPackageStep({ snapshot, model, at, isLongAbsent, errorCounts }, updates);
+      const step = nextPackageStep({ snapshot, model, at, hasLasted, errorCounts }, updates);
       if (step.type === 'wait') {
         if (step.until !== undefined) deadlines.push(clock.monotonic() + step.until - at);
         continue;
@@ -54,7 +51,7 @@ export class PackageController {
         log.warn({ err, group }, 'cannot continue the package update now'),
       );
     }
-    this.#absentSince = absentSince;
+    this.#since = since;
     return earliestDeadline(deadlines);
   }
 

@@ -28,6 +28,8 @@ export interface SchedulerOptions extends ReplicaOptions, ClockAndLog {
     snapshot: ClusterSnapshot,
     signal: AbortSignal,
   ) => Promise<ReadonlyMap<string, readonly CopyTraffic[]>>;
+  /** Returns whether the API at this URL answers on a new connection. Must not reject. */
+  readonly probeApi?: (url: string, signal: AbortSignal) => Promise<boolean>;
   /** The TTL of machine leases. See `FailureDetectorOptions.machineTtlMs`. */
   readonly machineTtlMs: number;
   /** How long etcd keeps old revisions. Null if the scheduler does not compact etcd. */

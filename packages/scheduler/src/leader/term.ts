@@ -7,6 +7,7 @@ import { TimerController } from '../timers/timer-controller.ts';
 import { earliestDeadline } from '../placement/up-timer.ts';
 import { WakeTimer } from './wake-timer.ts';
 import { forgottenMachines, nextBrakeRecord, obsoleteLossRecords } from '../liveness/brake.ts';
+import { ApiProber } from './api-prober.ts';
 import { ErrorCounter } from './error-counter.ts';
 import { GarbageCollector } from './garbage-collection.ts';
 import { absenceMarginMs, FailureDetector } from '../liveness/failure-detector.ts';
@@ -131,6 +132,7 @@ export class LeaderTerm {
     await Promise.all([
       whileLeading?.({ view, leadership }, signal) ?? Promise.resolve(),
       this.#loop.run(signal),
+      new ApiProber(this.#context).run(),
       new GarbageCollector({ ...this.#context, compactMs }).run(signal),
     ]);
     unsubscribe();

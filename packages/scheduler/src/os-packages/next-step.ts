@@ -17,13 +17,14 @@ import {
 import type { Canary, ClusterSnapshot, PackageUpdates, RequestedMove } from '@muster/core';
 import type { ErrorComparison } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
+import { canaryApiState, closedApiReason } from '../reboots/canary-api.ts';
 import { packagesOfPlan } from '../reboots/package-rules.ts';
 import { withUsualCrashes } from '../reboots/usual-crashes.ts';
 import { judgeUnits } from './blame.ts';
 import { nextReleaseRecord } from './release-steps.ts';
 import {
   crashesOn,
-  hostFailure,
+  failedHostUnits,
   isRecoveringFromCrash,
   planSoakLoad,
   soakErrorFailure,
@@ -42,6 +43,10 @@ const loadLimitMs = 10 * 60_000;
 const minRepeatedSoakMs = 5 * 60_000;
 /** An outage that has ended a soak gets at least this long to pass before the second attempt. */
 const minRetryDelayMs = 3_600_000;
+/** A canary that is unreachable for this long stops the rollout. */
+const absenceLimitMs = 60_000;
+/** A machine lists its failed units at least once a minute, so it has done so again by then. */
+const hostFailureLimitMs = 75_000;
 
 export interface PackageContext {
   readonly snapshot: ClusterSnapshot;
@@ -49,8 +54,8 @@ export interface PackageContext {
   readonly model: () => Model;
   /** The current time in ms since the epoch. */
   readonly at: number;
-  /** Whether this absent machine has been gone for longer than a restart of its network takes. */
-  readonly isLongAbsent: (id: string) => boolean;
+  /** Whether every decision has asked about this condition for `ms`. A new leader starts from zero. */
+  readonly hasLasted: (condition: string, ms: number) => boolean;
   /** Returns what the leader has counted for `RouteErrorLimit=`. */
   readonly errorCounts: (model: Model) => ReadonlyMap<string, ErrorComparison>;
 }
@@ -180,7 +185,7 @@ function followMachine(context: PackageContext, updates: PackageUpdates, id: str
     return fail(`Its update has failed: ${reboot.problem}`);
   if (!snapshot.machines.has(id)) {
     if (canary === undefined && reboot === undefined) return write(withMachineUpdated(updates, id));
-    const isLost = stopsOnProblem && reboot?.state !== 'rebooting' && context.isLongAbsent(id);
+    const isLost = stopsOnProblem && reboot?.state !== 'rebooting' && context.hasLasted(`${id} absent`, absenceLimitMs);
     return isLost ? fail('It has become unreachable.') : wait;
   }
   if (state !== 'booted') return wait;
@@ -206,7 +211,7 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
   }
   const failure =
     begun.bootId === bootId
-      ? (hostFailure(model, canary) ?? soakErrorFailure(model, canary, context.errorCounts(model)))
+      ? (hostFailure(context, model, canary) ?? soakErrorFailure(model, canary, context.errorCounts(model)))
       : 'it has rebooted';
   if (failure !== null) return failSoak(context, updates, canary, failure);
   const verdict = judgeUnits({ model, updates, canary, soak: begun, at });
@@ -241,7 +246,27 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
   // A service has left the machine meanwhile, as in a failover, and has to be soaked again.
   const isLost = lacking().some((service) => !unexercised.includes(service));
   if (isLost) return restart(loading);
-  return isRecoveringFromCrash(model, canary) ? wait : endSoak(context, updates, canary, begun);
+  return isInDoubt(model, canary) ? wait : endSoak(context, updates, canary, begun);
+}
+
+/** Returns what has failed on the canary apart from muster's units, once that is confirmed. */
+function hostFailure(context: PackageContext, model: Model, canary: Canary): string | null {
+  const { machine: id } = canary;
+  if (context.snapshot.machines.get(id)?.awaySince !== null) return null;
+  if (canaryApiState(context.snapshot, id) === 'closed') return closedApiReason;
+  const [failed] = failedHostUnits(model, canary).filter((name) =>
+    context.hasLasted(`${id} failed ${name}`, hostFailureLimitMs),
+  );
+  return failed === undefined ? null : `${failed} of the host has failed`;
+}
+
+/** Whether a sign of a failure has yet to be confirmed or to go away. */
+function isInDoubt(model: Model, canary: Canary): boolean {
+  return (
+    isRecoveringFromCrash(model, canary) ||
+    failedHostUnits(model, canary).length > 0 ||
+    canaryApiState(model.snapshot, canary.machine) === 'unknown'
+  );
 }
 
 /** Asks the canary for its versions, and releases those that it has had throughout the soak. */

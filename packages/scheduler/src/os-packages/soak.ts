@@ -83,11 +83,10 @@ export function isRecoveringFromCrash(model: Model, canary: Canary): boolean {
   });
 }
 
-/** Returns which unit of the host has newly failed on the soaking canary, or null. */
-export function hostFailure({ snapshot }: Model, canary: Canary): string | null {
+/** Returns the units of the host that have newly failed, by the soaking canary's last report. */
+export function failedHostUnits({ snapshot }: Model, canary: Canary): string[] {
   const ofHost = snapshot.machines.get(canary.machine)?.system?.failedUnits ?? [];
-  const failed = ofHost.find((name) => !isExcused(canary, name));
-  return failed === undefined ? null : `${failed} of the host has failed`;
+  return ofHost.filter((name) => !isExcused(canary, name));
 }
 
 /** Returns what has gone wrong with the units on the soaking canary, whatever the cause. */

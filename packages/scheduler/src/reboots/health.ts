@@ -9,6 +9,7 @@ import {
   isRunning,
 } from '../hosts/unit-status.ts';
 import type { Model } from '../model/model.ts';
+import { canaryApiState, closedApiReason } from './canary-api.ts';
 import type { Reboot, RebootContext } from './context.ts';
 import { etcdMembersUnknownReason } from './etcd-rule.ts';
 import { copiesOnOldPackages, hashOnCanary, isNewUnitFile } from './old-packages.ts';
@@ -21,6 +22,7 @@ export function healthProblemAfterReboot(context: RebootContext, reboot: Reboot)
   return (
     systemProblem(machine.system, reboot.task) ??
     tunnelProblem(context.model, machine) ??
+    (canaryApiState(context.model.snapshot, reboot.id) === 'closed' ? closedApiReason : null) ??
     unitProblem(context.model, reboot) ??
     etcdMemberProblem(context, reboot.task)
   );

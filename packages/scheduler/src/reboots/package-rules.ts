@@ -10,6 +10,7 @@ import {
 } from '@muster/core';
 import type { Canary, ClusterSnapshot, Machine, PackageChange, PackageUpdates } from '@muster/core';
 import type { Model } from '../model/model.ts';
+import { isApiReachable } from './canary-api.ts';
 import type { Reboot } from './context.ts';
 import { isFailing } from './health.ts';
 import { assignedUnitFiles } from './old-packages.ts';
@@ -91,12 +92,14 @@ export function withPermission(
     ...new Set([...(updates.canary?.unitFiles ?? []), ...assignedUnitFiles(model.snapshot)]),
   ];
   const release = report?.upgrade?.to ?? updates.canary?.release;
+  const wasReachable = updates.canary?.wasReachable ?? isApiReachable(model.snapshot, id);
   const canary = {
     machine: id,
     packages,
     sources,
     excused,
     unitFiles,
+    ...(wasReachable && { wasReachable }),
     ...(release && { release }),
   };
   return { ...next, canary: updates.canary?.isRepair ? { ...canary, isRepair: true } : canary };

@@ -12,6 +12,7 @@ import {
 } from '@muster/core';
 import type { Machine, RebootTask } from '@muster/core';
 import type { JobPauseStep } from '../moves/triggered-jobs.ts';
+import { canaryApiState } from './canary-api.ts';
 import type { Reboot, RebootContext, RebootDecision } from './context.ts';
 import { etcdRebootBlocker } from './etcd-rule.ts';
 import { hasNewCrashLoop, unitsFailedBeforeReboot, healthProblemAfterReboot } from './health.ts';
@@ -254,9 +255,12 @@ function check(context: RebootContext, reboot: Reboot): RebootDecision {
   const { id, task } = reboot;
   if (task.isLooping === true) return { why: rebootLoopRemedy(id) };
   const { settleMs } = model.snapshot.updateGroups.get(task.group) ?? defaultRebootPolicy;
+  const why = healthProblemAfterReboot(context, reboot);
+  // No timeout runs meanwhile, because it may be the leader that is cut off.
+  if (why === null && canaryApiState(model.snapshot, id) === 'unknown')
+    return { why: 'the leader has yet to connect to its API' };
   // The overall timeout catches a machine whose health flaps, but tolerates one short failure.
   const isOverdue = hasLasted(`${id} checking ${task.bootId}`, checkLimitMs + 2 * settleMs);
-  const why = healthProblemAfterReboot(context, reboot);
   if (why !== null) {
     const limitMs = unhealthyLimitMs(context, reboot);
     const isLate = hasLasted(`${id} unwell ${task.bootId}`, limitMs) || isOverdue;

@@ -19,10 +19,12 @@ const log = {
   error: () => undefined,
 };
 const installMs = 20_000;
+/** The list of failed units is this old when it arrives, so the agent can act in between. */
+const listMs = 800;
 
 /**
  * The package manager of one machine. A version says what it does: `2-failing` cannot be installed,
- * `2-offline` cuts the network, `2-no-dpkg` breaks the reports,
+ * `2-offline` cuts the network, `2-closed` drops incoming connections, `2-no-dpkg` breaks the reports,
  * `2-no-ssh` fails the host's ssh.service, and `2-crashing` ends the instances of `app@` after 25 s.
  */
 export class FakeApt implements PackageManager {
@@ -161,6 +163,10 @@ export class PackageCluster extends MemoryCluster {
   crashAfterMs = 25_000;
   /** Selects further units that crash, as when their database is down. */
   alsoCrashes: (unit: string, machine: string) => boolean = () => false;
+  /** Selects further connections between the machines' APIs that fail. */
+  dropsProbe: (from: string, to: string) => boolean = () => false;
+  /** The units of the host that have failed on every machine, whatever its packages. */
+  failedOnHosts: readonly string[] = [];
 
   constructor(count: number) {
     super(count, { leasesExpire: true });
@@ -318,8 +324,29 @@ export class PackageCluster extends MemoryCluster {
     return this.hosts.find(({ apt }) => !apt.has('-offline'))?.machine ?? this.machine(1);
   }
 
+  async #probe(from: string, to: string): Promise<boolean> {
+    const { apt, stop } = this.host(to);
+    const isClosed = apt.has('-closed') || apt.has('-offline') || this.dropsProbe(from, to);
+    if (isClosed) await this.clock.sleep(10_000);
+    return !isClosed && !stop.signal.aborted;
+  }
+
+  async #failedUnits({ machine, apt }: Host): Promise<string[]> {
+    const units = await machine.systemd.listUnits();
+    const failed = units.flatMap(({ name, activeState }) => (activeState === 'failed' ? name : []));
+    if (failed.length > 0) await this.clock.sleep(listMs);
+    return [...failed, ...this.failedOnHosts, ...(apt.has('-no-ssh') ? ['ssh.service'] : [])];
+  }
+
   async #startMusterd(host: Host): Promise<void> {
     const { machine, apt, notes } = host;
+    const probeApi = (url: string) => this.#probe(machine.id, new URL(url).hostname);
+    const { facts, scheduler } = machine.overrides;
+    machine.overrides = {
+      ...machine.overrides,
+      facts: { ...facts, apiUrl: `https://${machine.id}:7450` },
+      scheduler: { ...scheduler, probeApi },
+    };
     machine.start();
     if (apt.has('-offline')) this.store.outage(true, machine.id);
     await this.clock.advance(1);
@@ -336,7 +363,7 @@ export class PackageCluster extends MemoryCluster {
       clock: this.clock,
       clients: agent.leaving,
     };
-    const failedUnits = async () => (apt.has('-no-ssh') ? ['ssh.service'] : []);
+    const failedUnits = () => this.#failedUnits(host);
     void runSystemPart(
       { ...parts, machine: { id, bootId, isServer: false }, apt, failedUnits },
       host.stop.signal,

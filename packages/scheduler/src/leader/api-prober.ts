@@ -1,0 +1,178 @@
+import { isDeepStrictEqual } from 'node:util';
+import type { ClusterSnapshot, Machine, Reachability, ReachedMachine } from '@muster/core';
+import { isRestorePending } from '@muster/core/recovery';
+import { isProbedCanary } from '../reboots/canary-api.ts';
+import type { TermContext } from './scheduler-options.ts';
+
+/** The pause between two rounds. A canary and a machine that has just failed are in each one. */
+const roundMs = 5_000;
+const usualMs = 30_000;
+/** In a large cluster, this keeps the leader at two probes a second. */
+const usualMsPerMachine = 500;
+const maxPerRound = 64;
+/** A silence is confirmed by this many failed probes in a row, over at least this time. */
+const confirmation = { probes: 3, ms: 30_000 };
+/** If no probe of a round succeeds, this many further machines show whose fault that is. */
+const maxWitnesses = 3;
+/** A machine that has been absent for this long is removed from the record. */
+const forgetMs = 24 * 3_600_000;
+
+/** Failed probes in a row. `since` is in boot-clock ms. */
+interface Misses {
+  readonly count: number;
+  readonly since: number;
+}
+
+interface Watch {
+  readonly bootId: string;
+  probedAt: number;
+  misses: Misses | null;
+}
+
+type Context = Pick<TermContext, 'leadership' | 'probeApi' | 'signal' | 'clock' | 'log'> & {
+  readonly view: Pick<TermContext['view'], 'snapshot'>;
+};
+
+/**
+ * Connects to the API of the other machines, and keeps the `reachability` record, for one term of a
+ * leader. A new leader takes over the record, and only counts failed probes from zero.
+ */
+export class ApiProber {
+  readonly #context: Context;
+  #watches: ReadonlyMap<string, Watch> = new Map();
+  #absentSince: ReadonlyMap<string, number> = new Map();
+  /** The rounds in which several machines were asked, and none has answered. */
+  #ownMisses: Misses | null = null;
+
+  constructor(context: Context) {
+    this.#context = context;
+  }
+
+  /** Runs until the term ends. Never rejects. */
+  async run(): Promise<void> {
+    const { probeApi, signal, clock, log } = this.#context;
+    if (probeApi === undefined) return;
+    while (!signal.aborted) {
+      await this.#round().catch((err: unknown) => log.debug({ err }, 'cannot probe the machines'));
+      await clock.sleep(roundMs, signal);
+    }
+  }
+
+  async #round(): Promise<void> {
+    const { view, leadership, signal } = this.#context;
+    const before = view.snapshot();
+    if (isRestorePending(before.restore)) return;
+    const answers = await this.#probeDue(before);
+    if (signal.aborted) return;
+    const snapshot = view.snapshot();
+    // A machine may have been stopped or rebooted during its probe.
+    this.#updateWatches(snapshot);
+    for (const id of answers.keys())
+      if (this.#watches.get(id)?.bootId !== before.machines.get(id)?.bootId) answers.delete(id);
+    this.#count(snapshot, answers);
+    const { machines = [], cutOff, modRevision = 0 } = snapshot.reachability ?? {};
+    const next = { machines: this.#entries(snapshot, answers), cutOff: this.#cutOff(snapshot) };
+    const isSame = isDeepStrictEqual(next, { machines, cutOff });
+    if (!isSame) await leadership.writeReachability({ ...next, modRevision });
+  }
+
+  #updateWatches({ machines, leader }: ClusterSnapshot): void {
+    const isProbed = ({ id, apiUrl, awaySince }: Machine): boolean =>
+      id !== leader?.machine && apiUrl !== null && awaySince === null;
+    const watches = [...machines.values()].filter(isProbed).map(({ id, bootId }) => {
+      const known = this.#watches.get(id);
+      const fresh = { bootId, probedAt: -Infinity, misses: null };
+      return [id, known?.bootId === bootId ? known : fresh] as const;
+    });
+    this.#watches = new Map(watches);
+  }
+
+  async #probeDue(snapshot: ClusterSnapshot): Promise<Map<string, boolean>> {
+    const { probeApi, clock, signal } = this.#context;
+    this.#updateWatches(snapshot);
+    const expected = expectedToAnswer(snapshot);
+    const pauseMs = Math.max(usualMs, this.#watches.size * usualMsPerMachine);
+    const dueAt = (id: string, { probedAt, misses }: Watch): number => {
+      const isDoubted = expected.has(id) && (misses !== null || this.#ownMisses !== null);
+      return isProbedCanary(snapshot, id) ? 0 : Math.max(1, isDoubted ? probedAt : probedAt + pauseMs);
+    };
+    const queue = [...this.#watches]
+      .map(([id, watch]) => ({ id, watch, at: dueAt(id, watch) }))
+      .sort((a, b) => a.at - b.at);
+    const answers = new Map<string, boolean>();
+    const probe = async ({ id, watch }: (typeof queue)[number]): Promise<void> => {
+      watch.probedAt = clock.monotonic();
+      const url = snapshot.machines.get(id)?.apiUrl ?? '';
+      answers.set(id, (await probeApi?.(url, signal)) === true);
+    };
+    const due = queue.filter(({ at }) => at <= Math.max(1, clock.monotonic()));
+    await Promise.all(due.slice(0, maxPerRound).map(probe));
+    if ([...answers.values()].includes(true) || !due.some(({ id }) => expected.has(id)))
+      return answers;
+    const witnesses = queue.filter(({ id }) => expected.has(id) && !answers.has(id));
+    await Promise.all(witnesses.slice(0, maxWitnesses).map(probe));
+    return answers;
+  }
+
+  /** Counts each failed probe against its machine, or against the leader if all have failed. */
+  #count(snapshot: ClusterSnapshot, answers: ReadonlyMap<string, boolean>): void {
+    const now = this.#context.clock.monotonic();
+    const oneMore = (misses: Misses | null): Misses => ({
+      count: (misses?.count ?? 0) + 1,
+      since: misses?.since ?? now,
+    });
+    const asked = [...expectedToAnswer(snapshot)].filter((id) => answers.has(id));
+    const isCutOff = asked.length > 1 && ![...answers.values()].includes(true);
+    this.#ownMisses = isCutOff ? oneMore(this.#ownMisses) : null;
+    for (const [id, hasAnswered] of answers) {
+      const watch = this.#watches.get(id);
+      if (watch) watch.misses = hasAnswered || isCutOff ? null : oneMore(watch.misses);
+    }
+  }
+
+  #entries(snapshot: ClusterSnapshot, answers: ReadonlyMap<string, boolean>): ReachedMachine[] {
+    const { machines, leader, reachability } = snapshot;
+    const now = this.#context.clock.monotonic();
+    const absentSince = new Map<string, number>();
+    const entries = new Map<string, ReachedMachine>();
+    for (const stored of reachability?.machines ?? []) {
+      const { machine, bootId } = stored;
+      const since = this.#absentSince.get(machine) ?? now;
+      if (!machines.has(machine)) absentSince.set(machine, since);
+      if (now - since >= forgetMs || machines.get(machine)?.apiUrl === null) continue;
+      const silentSince =
+        stored.silentSince ?? this.#confirmedSince(this.#watches.get(machine)?.misses ?? null);
+      // The leader cannot tell whether others could connect to it.
+      if (machine === leader?.machine) entries.set(machine, { machine, bootId });
+      else if (silentSince !== undefined) entries.set(machine, { machine, bootId, silentSince });
+      else if (answers.has(machine) && isProbedCanary(snapshot, machine))
+        entries.set(machine, { machine, bootId, isSuspect: true });
+      else entries.set(machine, stored);
+    }
+    this.#absentSince = absentSince;
+    for (const [machine, { bootId }] of this.#watches)
+      if (answers.get(machine) === true) entries.set(machine, { machine, bootId });
+    return [...entries.values()];
+  }
+
+  #cutOff({ leader, reachability }: ClusterSnapshot): Reachability['cutOff'] {
+    const since = this.#confirmedSince(this.#ownMisses);
+    if (since === undefined || leader === null) return undefined;
+    const stored = reachability?.cutOff;
+    return stored?.leader === leader.machine ? stored : { leader: leader.machine, since };
+  }
+
+  /** Returns when these failures began, in ms since the epoch, if they confirm a silence. */
+  #confirmedSince(misses: Misses | null): number | undefined {
+    const { clock } = this.#context;
+    if (misses === null || misses.count < confirmation.probes) return undefined;
+    const lastedMs = clock.monotonic() - misses.since;
+    return lastedMs < confirmation.ms ? undefined : Math.round(clock.now() - lastedMs);
+  }
+}
+
+/** Returns the machines that have answered before, and are not known to be silent. */
+function expectedToAnswer({ reachability }: ClusterSnapshot): ReadonlySet<string> {
+  const entries = reachability?.machines.filter(({ silentSince }) => silentSince === undefined);
+  return new Set(entries?.map(({ machine }) => machine));
+}
