@@ -61,6 +61,7 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'On an ingress machine, [ufw](../../guides/firewall.md#machines-with-ufw) or [iptables](../../guides/firewall.md#machines-with-iptables-rules) has no rule that admits visitors to port 80 or 443.',
   'ufw-drops-containers':
     '[ufw](../../guides/firewall.md#machines-with-ufw) or [iptables](../../guides/firewall.md#machines-with-iptables-rules) drops the name lookups or the outgoing connections of running containers.',
+  'api-unreachable': `A machine keeps its lease, but its API has not answered the leader for 30 s. If no machine answers, the problem names the leader. ${fix('the-api-of-a-machine-does-not-answer')}`,
   'clock-skew': `A machine's clock differs from the leader's by more than a minute. If most clocks do, the problem names the leader. ${fix('certificates-and-clocks')}`,
   'files-lost':
     'No reachable machine has the [file bundles](../../guides/files.md) that some units need.',

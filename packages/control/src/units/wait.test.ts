@@ -98,7 +98,7 @@ class View {
       backupStorage: null,
       serverTurn: null,
       bundleReplicas: null,
-reachability: null,
+      reachability: null,
       restore: null,
       releases: new Map(),
       dataOperations: new Map(),

@@ -35,6 +35,7 @@ import {
   findHaltedOsUpdates,
   findUnwritableDisks,
 } from './machine-problems.ts';
+import { findUnreachableApis } from './reachability-problems.ts';
 import { findSilentEtcd } from './majority-problems.ts';
 import { projectUsingCredential } from './credential-project.ts';
 import { findStalledRollouts, findStuckRollouts } from './rollout-problems.ts';
@@ -147,6 +148,7 @@ const finders = {
   'encryption-failing': findFailingTunnels,
   'ufw-drops-proxy': findProxiesBehindUfw,
   'ufw-drops-containers': findContainersBehindUfw,
+  'api-unreachable': findUnreachableApis,
   'clock-skew': findSkewedClocks,
   'files-lost': findLostBundles,
   'proxy-down': findMissingProxy,
@@ -261,6 +263,7 @@ export const hiddenInHold: ReadonlySet<string> = new Set<ClusterProblemCode>([
   'update-stopped',
   'packages-stopped',
   'machine-absent',
+  'api-unreachable',
   'files-few-copies',
   'proxy-down',
   'route-certificate-missing',

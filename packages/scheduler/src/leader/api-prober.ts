@@ -94,7 +94,9 @@ export class ApiProber {
     const pauseMs = Math.max(usualMs, this.#watches.size * usualMsPerMachine);
     const dueAt = (id: string, { probedAt, misses }: Watch): number => {
       const isDoubted = expected.has(id) && (misses !== null || this.#ownMisses !== null);
-      return isProbedCanary(snapshot, id) ? 0 : Math.max(1, isDoubted ? probedAt : probedAt + pauseMs);
+      return isProbedCanary(snapshot, id)
+        ? 0
+        : Math.max(1, isDoubted ? probedAt : probedAt + pauseMs);
     };
     const queue = [...this.#watches]
       .map(([id, watch]) => ({ id, watch, at: dueAt(id, watch) }))

@@ -55,7 +55,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     backupStorage: null,
     serverTurn: null,
     bundleReplicas: null,
-reachability: null,
+    reachability: null,
     restore: null,
     releases: new Map(),
     dataOperations: new Map(),

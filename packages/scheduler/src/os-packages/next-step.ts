@@ -185,7 +185,10 @@ function followMachine(context: PackageContext, updates: PackageUpdates, id: str
     return fail(`Its update has failed: ${reboot.problem}`);
   if (!snapshot.machines.has(id)) {
     if (canary === undefined && reboot === undefined) return write(withMachineUpdated(updates, id));
-    const isLost = stopsOnProblem && reboot?.state !== 'rebooting' && context.hasLasted(`${id} absent`, absenceLimitMs);
+    const isLost =
+      stopsOnProblem &&
+      reboot?.state !== 'rebooting' &&
+      context.hasLasted(`${id} absent`, absenceLimitMs);
     return isLost ? fail('It has become unreachable.') : wait;
   }
   if (state !== 'booted') return wait;
@@ -211,7 +214,8 @@ function soak(context: PackageContext, updates: PackageUpdates, canary: Canary):
   }
   const failure =
     begun.bootId === bootId
-      ? (hostFailure(context, model, canary) ?? soakErrorFailure(model, canary, context.errorCounts(model)))
+      ? (hostFailure(context, model, canary) ??
+        soakErrorFailure(model, canary, context.errorCounts(model)))
       : 'it has rebooted';
   if (failure !== null) return failSoak(context, updates, canary, failure);
   const verdict = judgeUnits({ model, updates, canary, soak: begun, at });

@@ -278,7 +278,7 @@ export class PlannedCluster {
       backupStorage: null,
       serverTurn: this.serverTurn,
       bundleReplicas: null,
-reachability: null,
+      reachability: null,
       restore: null,
       releases: new Map(),
       limits: this.limits,

@@ -144,7 +144,7 @@ export class ClusterInMemory {
       backupStorage: null,
       serverTurn: null,
       bundleReplicas: null,
-reachability: null,
+      reachability: null,
       restore: null,
       releases: new Map(),
       dataOperations: new Map(),
