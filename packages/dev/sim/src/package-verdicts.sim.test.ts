@@ -84,6 +84,17 @@ test('a canary that closes shortly before the end of its soak fails', async () =
   expect(await verdict()).toBe('During the soak, the leader can no longer connect to its API.');
 });
 
+test('a canary whose port opens late after its boot waits, and then passes', async () => {
+  await begin(2);
+  await update('2');
+  await cluster.until(() => cluster.host('m2').apt.isBusy);
+  cluster.dropsProbe = () => true;
+  await cluster.run(3 * minuteMs);
+  expect([cluster.machine(2).bootId, (await canary())?.soakEndsAt]).toEqual(['m2-boot-2', null]);
+  cluster.dropsProbe = () => false;
+  expect(await verdict()).toBeNull();
+});
+
 test('a canary that was closed before the installation passes', async () => {
   await begin(3);
   cluster.dropsProbe = (_, to) => to === 'm3';

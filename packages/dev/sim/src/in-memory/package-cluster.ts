@@ -327,14 +327,14 @@ export class PackageCluster extends MemoryCluster {
   async #probe(from: string, to: string): Promise<boolean> {
     const { apt, stop } = this.host(to);
     const isClosed = apt.has('-closed') || apt.has('-offline') || this.dropsProbe(from, to);
-    if (isClosed) await this.clock.sleep(10_000);
+    if (isClosed) await this.clock.sleep(10_000, this.host(from).stop.signal);
     return !isClosed && !stop.signal.aborted;
   }
 
-  async #failedUnits({ machine, apt }: Host): Promise<string[]> {
+  async #failedUnits({ machine, apt, stop }: Host): Promise<string[]> {
     const units = await machine.systemd.listUnits();
     const failed = units.flatMap(({ name, activeState }) => (activeState === 'failed' ? name : []));
-    if (failed.length > 0) await this.clock.sleep(listMs);
+    if (failed.length > 0) await this.clock.sleep(listMs, stop.signal);
     return [...failed, ...this.failedOnHosts, ...(apt.has('-no-ssh') ? ['ssh.service'] : [])];
   }
 
