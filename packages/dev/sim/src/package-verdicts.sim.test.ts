@@ -12,13 +12,16 @@ afterEach(async () => {
   if (cluster.violations.length > 0) throw new Error(cluster.violations.join('\n'));
 });
 
+/** Starts a cluster. The last of several machines stands for a worker, and never leads. */
 async function begin(machines: number, dropsProbe?: PackageCluster['dropsProbe']): Promise<void> {
   cluster = new PackageCluster(machines);
   if (dropsProbe !== undefined) cluster.dropsProbe = dropsProbe;
+  const alterCampaign = () => ({ lead: () => Promise.resolve(null) });
+  if (machines > 1) cluster.machine(machines).overrides = { alterCampaign };
   await cluster.start();
 }
 
-/** Publishes a version that only the last machine needs, which is not the leader. */
+/** Publishes a version that only the last machine needs. */
 async function update(version: string, soakMs = minuteMs): Promise<void> {
   for (const { apt } of cluster.hosts.slice(0, -1)) apt.installed.delete('app');
   cluster.archive.set('app', version);
@@ -46,7 +49,6 @@ describe('status', () => {
     await cluster.run(15_000);
     await cluster.changeLeader();
     await cluster.run(15_000);
-    expect((await cluster.snapshot()).leader?.machine).not.toBe('m3');
     expect(await cluster.problems()).toEqual(unanswered);
     cluster.dropsProbe = () => false;
     await cluster.run(minuteMs);
@@ -141,11 +143,7 @@ async function withClosedCanary(seed: number): Promise<void> {
   const random = new Random(seed);
   await begin(random.pick([2, 3, 4]));
   const last = cluster.host(`m${cluster.machines.length}`);
-  // The canary stands for a worker, which never leads.
-  last.machine.overrides = { alterCampaign: () => ({ lead: () => Promise.resolve(null) }) };
-  await cluster.restartMusterd(last);
   await cluster.write('app@1.service', service);
-  await cluster.run(15_000);
   const version = random.pick(['2-closed', '2-closed', '2']);
   cluster.dropsProbe = () => random.chance(0.05);
   await update(version, random.pick([1000, minuteMs]));
