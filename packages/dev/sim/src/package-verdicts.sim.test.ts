@@ -134,7 +134,9 @@ async function withDestroyedUnits(seed: number): Promise<void> {
     systemd.exit(name, 1);
     await cluster.clock.advance(random.between(0, 3000));
     await cluster.destroy(name);
-    expect((await cluster.snapshot()).machines.get(id)?.system?.failedUnits).toEqual([]);
+    const { machines, packageUpdates } = await cluster.snapshot();
+    expect(packageUpdates.get('default')?.canary?.failure?.why).toBeUndefined();
+    expect(machines.get(id)?.system?.failedUnits).toEqual([]);
   }
   expect(await verdict()).toBeNull();
 }
