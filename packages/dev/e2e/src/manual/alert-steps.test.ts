@@ -200,6 +200,10 @@ const problemCases: Readonly<Record<string, Change>> = {
   'encryption-failing': machine({ tunnel: { problem: 'no module' } }),
   'ufw-drops-proxy': machine({ ufwClosedPorts: [{ port: 80, exceptFrom: [] }] }),
   'ufw-drops-containers': machine({ ufwDropsContainers: true }),
+  'api-unreachable': all(
+    machine({ apiUrl: 'https://192.0.2.1:7450' }),
+    stored({ leader: null, reachability: { machines: [{ machine: m, silentSince: 0 }] } }),
+  ),
   'clock-skew': all(
     stored({ leader: { machine: other } }),
     machine({ clockSkew: { leader: other, ms: 1e6 } }),
