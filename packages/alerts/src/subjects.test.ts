@@ -60,6 +60,14 @@ test('the alert about a lost machine has its steps, and the commands of all its 
   );
 });
 
+test('the alert about the server of a database goes on to its replacement', () => {
+  const forget = `musterctl machine forget ${id}`;
+  const server = { ...lost, code: 'server-down', key: 's', partOf: lost.key, recovery: [forget] };
+  expect(after(emptyAlertState, [server, lost]).unsent[0]?.remedy).toBe(
+    `Start it.\nAfter that, and only if it is lost for good: ${forget}`,
+  );
+});
+
 test('a long list of steps is left to status, so that a chat accepts the message', () => {
   const recovery = Array.from({ length: 50 }, (_, i) => `musterctl data restore db@${i}.service`);
   const remedy = ['Start it.', ...recovery.map((command) => `This loses an hour: ${command}`)].join(

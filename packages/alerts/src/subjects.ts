@@ -62,7 +62,7 @@ export function groupProblemsBySubject(
         .replaceAll(/[^\w .,:@*/\\'()[\]-]/g, '?')
         .slice(0, maxLength.title),
       why: named(problem.why).slice(0, maxLength.why),
-      remedy: nextStepsOf(problem, names),
+      remedy: nextStepsOf(withServerSteps(problem, problems), names),
       down: downAmong(units),
       ...(recovery.length > 0 && { recovery }),
       isExcused:
@@ -73,6 +73,16 @@ export function groupProblemsBySubject(
     });
   }
   return subjects;
+}
+
+/** `status` says how to replace a server only after the restore of its data, but no alert follows then. */
+function withServerSteps(problem: ClusterProblem, all: readonly ClusterProblem[]): ClusterProblem {
+  if (problem.code !== 'machine-absent') return problem;
+  const server = all.find(({ code, partOf }) => code === 'server-down' && partOf === problem.key);
+  const steps = (server?.recovery ?? [])
+    .filter((line) => !line.startsWith('#') && !problem.remedy.includes(line))
+    .map((command) => `After that, and only if it is lost for good: ${command}`);
+  return { ...problem, remedy: [problem.remedy, ...steps].join('\n') };
 }
 
 function ownRecoveryOf({ code, recovery = [] }: ClusterProblem): readonly string[] {

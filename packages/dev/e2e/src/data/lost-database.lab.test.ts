@@ -43,7 +43,7 @@ test("after the loss of the database's machine, the commands of the alert bring 
     /lost for good/,
     300_000,
   );
-  for (const command of alerts.match(/(?<=^ {2})musterctl .*/gm) ?? []) {
+  for (const command of alerts.match(/(?<=lost for good.*: )musterctl .*/g) ?? []) {
     const server = lost === 1 ? 'm3' : 'm1';
     await laptop.sh(`${command.replace('ANY-SERVER', server).replace('NEW-HOST', 'm4')} --yes`);
   }

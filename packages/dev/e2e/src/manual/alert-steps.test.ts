@@ -394,7 +394,7 @@ async function parse(line: string): Promise<void> {
 
 test.each(['statos', 'status --nothing', 'data restore', 'servers maintain now'])(
   'the parser refuses musterctl %s',
-  (line) => expect(parse(line)).rejects.toThrow(),
+  (line) => expect(parse(line)).rejects.toThrow(/unknown|missing|too many/i),
 );
 
 test.each(clusterProblemCodes.filter((code) => code !== 'notify-failing'))(
