@@ -343,6 +343,7 @@ const problemCases: Readonly<Record<string, Change>> = {
     { undo: { state: 'kept', refusal: 'dpkg has run' } },
   ),
   'updates-overdue': updates({}, { securitySince: 0 }),
+  'updates-no-room': updates({}, { isDiskFull: true }),
   'apt-failing': updates({}, { failingSince: 0 }),
   'unattended-upgrades': updates({}, { isUnattended: true }),
   'other-rebooter': machine({ system: { otherRebooters: ['zincati.service'] } }),
