@@ -29,6 +29,7 @@ async function lead(
     certificates: {} as Leadership['certificates'],
     credentials: {} as Leadership['credentials'],
     writeBrake: () => Promise.resolve('committed'),
+    writeReachability: () => Promise.resolve('committed'),
     writeRebalance: () => Promise.resolve('committed'),
     writeMoves: () => Promise.resolve('committed' as const),
     writeChanges: () => Promise.resolve('committed' as const),
