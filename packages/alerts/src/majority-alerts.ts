@@ -8,7 +8,12 @@ import type {
   OngoingAlert,
   Revision,
 } from '@muster/core';
-import { describeQuorum, noMajorityRemedy, quorumStatusOf } from '@muster/core/recovery';
+import {
+  describeQuorum,
+  forgottenServerProblem,
+  noMajorityRemedy,
+  quorumStatusOf,
+} from '@muster/core/recovery';
 import type { ServerSurvey } from '@muster/core/recovery';
 import { StateFile } from '@muster/host';
 import { emptyAlertState } from './plan-changes.ts';
@@ -118,6 +123,7 @@ export class MajorityAlerts {
     if (this.#seen?.hasLeader !== hasLeader) this.#seen = { hasLeader, since: clock.monotonic() };
     const { target, open, unsent } = this.#saved;
     if (target === null || hasLeader === (open.length === 0)) return;
+    if (!hasLeader && forgottenServerProblem(survey) !== null) return;
     // Of several surviving servers, only the one with the lowest id begins an alert. Those with
     // another version do not count, because an older musterd sends none.
     const reports = survey.servers.flatMap(({ health }) => health ?? []);

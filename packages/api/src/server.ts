@@ -7,7 +7,7 @@ import type { Peers } from '@muster/control/common/peers';
 import type { ApiMetricsObserver } from '@muster/control/common/request-observer';
 import { linkSignals, StoreUnavailableError } from '@muster/core';
 import type { Log } from '@muster/core';
-import { lacksMajority, quorumStatusOf } from '@muster/core/recovery';
+import { forgottenServerProblem, lacksMajority, quorumStatusOf } from '@muster/core/recovery';
 import { caFingerprintOf } from '@muster/trust';
 import { DeployerGate } from './access/deployer-scopes.ts';
 import { AccessGate } from './access/gate.ts';
@@ -190,6 +190,10 @@ function withReason(error: unknown, { outageReason, servers }: ApiServerOptions)
   const reason = outageReason?.() ?? null;
   if (reason !== null) return new StoreUnavailableError(`${error.message}; ${reason}`);
   if (error instanceof NoMajorityError) return error;
+  if (servers?.last && forgottenServerProblem(servers.last))
+    return new StoreUnavailableError(
+      'this server is no longer part of the cluster; see "musterctl servers"',
+    );
   const votes = servers?.last && quorumStatusOf(servers.last);
   if (!votes || votes.answering === 0 || !lacksMajority(votes)) return error;
   const count = `${votes.answering} of ${votes.voters} voting servers`;

@@ -294,6 +294,7 @@ export type {
   ChangeTracker,
   ClusterSnapshot,
   ClusterView,
+  DisplayView,
 } from './interfaces/cluster-view.ts';
 export type {
   ContainerRuntime,

@@ -75,6 +75,7 @@ export {
   quorumStatusOf,
   isLocalEtcdStopped,
   isMemberDownOrCutOff,
+  forgottenServerProblem,
   lacksMajority,
   lostAddressRemedy,
   noMajorityEffects,

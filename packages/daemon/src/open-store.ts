@@ -1,6 +1,7 @@
 import { StoreUntrustedError } from '@muster/core';
 import { readEtcdTls } from '@muster/host';
 import { openEtcdAdmin, openRegistryOn } from '@muster/registry';
+import { LastStoreContactFile } from '@muster/servers';
 import type { DevEtcd } from '@muster/servers';
 import { OutageLog } from '@muster/telemetry';
 import { openCheckpointStore } from './create-agent.ts';
@@ -39,6 +40,7 @@ export async function openEtcdRegistry(
     clock,
     knownStore,
     objection,
+    answeredBefore: await new LastStoreContactFile(config.runtime, machine.bootId).load(),
     isEtcdManaged: config.membership?.etcd === null,
     machineTtlMs: config.machine.ttlSeconds * 1000,
     observer: {

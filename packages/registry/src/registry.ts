@@ -92,6 +92,8 @@ interface RegistryOptions extends StoreTrustOptions, ClockAndLog {
   /** The TTL of machine leases. If absent, any unanswered renewal counts as an outage. */
   readonly machineTtlMs?: number;
   readonly observer?: StoreMetricsObserver;
+  /** When etcd last answered an earlier process, in ms since the epoch. It dates last known records. */
+  readonly answeredBefore?: number | null;
 }
 
 /**
@@ -104,7 +106,7 @@ export function openRegistry(options: RegistryOptions & EtcdOptions): Registry {
 
 /** Like `openRegistry`, on any store. */
 export function openRegistryOn(bare: Store, options: RegistryOptions): Registry {
-  const { clock, log, machineId, observer, machineTtlMs = 0 } = options;
+  const { clock, log, machineId, observer, answeredBefore, machineTtlMs = 0 } = options;
   const keys = createKeyBuilder(options.prefix);
   const graceMs = leaseElectionGraceMs(machineTtlMs);
   const contact = new ConnectivityTracker(clock, observer?.contact, graceMs);
@@ -124,7 +126,8 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
   const { fullRead: onRead, leaseRenewal: onRenewal } = observer ?? {};
   const presence = new PresenceHeartbeat({ ...common, machineId, probeMembers: probe, onRenewal });
   const agent = new EtcdAgentRegistry({ ...common, machineId, presence, onRead });
-  const view = new SharedClusterView({ ...common, onRead });
+  const nearestMembers = () => bare.nearestMembers?.() ?? [];
+  const view = new SharedClusterView({ ...common, onRead, nearestMembers, answeredBefore });
   // The history uses the store without the connectivity tracker. Its readers must not affect
   // whether this machine counts as connected.
   const history = new EtcdHistoryReader({ ...common, store: seen, closing: closing.signal });

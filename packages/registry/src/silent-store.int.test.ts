@@ -36,3 +36,47 @@ test('without a majority of etcd the view shows the last content, and since when
     await etcd.stop();
   }
 }, 90_000);
+
+test('without a majority, a process that has read nothing shows the data of a member', async () => {
+  const etcd = await startEtcdCluster(3);
+  const knownStore = new MemoryIdentityStore();
+  const open = (more = {}) =>
+    openRegistry({
+      endpoints: etcd.endpoints,
+      prefix: '/muster',
+      machineId: 'a',
+      clock: realClock(),
+      log: silentLog(),
+      knownStore,
+      ...more,
+    });
+  const first = open();
+  // These need several pages.
+  const names = Array.from({ length: 120 }, (_, i) => `a${i}.service`);
+  await first.units.write(names.map((name) => unitWrite(name)));
+  await first.close();
+  await Promise.all([etcd.kill(1), etcd.kill(2)]);
+
+  const restarted = open({ answeredBefore: 1234 });
+  const stranger = open({ knownStore: new MemoryIdentityStore() });
+  try {
+    const view = await restarted.units.clusterForDisplay();
+    expect([...view.snapshot().units.keys()].sort()).toEqual(names.toSorted());
+    expect(view.silentSince()).toBe(1234);
+    // Whatever decides or writes still gets nothing, and neither does a machine of another cluster.
+    expect(restarted.revision()).toBeNull();
+    await Promise.all(
+      [restarted.units.cluster(), stranger.units.clusterForDisplay()].map((opening) =>
+        expect(opening).rejects.toThrow('the cluster could not be read within'),
+      ),
+    );
+
+    etcd.start(1);
+    await until('the view to be current', () => view.silentSince() === null);
+    await restarted.units.write([unitWrite('b.service')]);
+    await until('the new unit to be shown', () => view.snapshot().units.has('b.service'));
+  } finally {
+    await Promise.all([restarted.close(), stranger.close()]);
+    await etcd.stop();
+  }
+}, 90_000);

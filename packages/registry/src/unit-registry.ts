@@ -3,6 +3,7 @@ import type {
   RollingUpdate,
   ChangeWrite,
   ClusterView,
+  DisplayView,
   RecordHistory,
   StickyPinWrite,
   MachineLossWrite,
@@ -284,6 +285,10 @@ export class EtcdUnitRegistry implements UnitRegistry {
 
   cluster(): Promise<ClusterView> {
     return this.#options.view.open();
+  }
+
+  clusterForDisplay(): Promise<DisplayView> {
+    return this.#options.view.openForDisplay();
   }
 
   async #changeUnits(changes: ConditionalWrite[], claim?: RouteClaimWrite, onlyStops = false) {

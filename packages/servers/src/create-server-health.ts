@@ -84,9 +84,8 @@ function directCalls(state: string): DirectServerRequests {
   return {
     reports: async (addresses) => {
       const tls = await readApiTls(tlsPaths(state, 'api')).catch(() => null);
-      const answers =
-        tls && (await fetchEtcdReports({ addresses, tls, limitMs: directCallTimeoutMs }));
-      return [...(answers?.values() ?? [])].flatMap((answer) => answer?.health ?? []);
+      if (tls === null) return new Map();
+      return fetchEtcdReports({ addresses, tls, limitMs: directCallTimeoutMs });
     },
     fetchEtcdVersion: (address) =>
       readApiTls(tlsPaths(state, 'etcd')).then(

@@ -38,6 +38,7 @@ export { lastKnownAddresses, MachineAddressFile } from './notices/known-machines
 export { stepDownMarkerFile, steppedDownMessage } from './notices/notice-files.ts';
 export { oldCaNoticeFile } from './notices/old-ca-notices.ts';
 export type { RestoreNoticeWithCertificate } from './notices/old-ca-notices.ts';
+export { LastStoreContactFile } from './notices/poll-for-restore.ts';
 export { createRestoreNotice } from './notices/server-rounds.ts';
 export { signRestoreNotice } from './notices/signed-notice.ts';
 export { etcdLivenessWindowMs } from './notices/store-watch.ts';

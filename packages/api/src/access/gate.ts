@@ -84,8 +84,12 @@ export class AccessGate {
     try {
       return (await this.#access?.registry.follow()) ?? null;
     } catch (error) {
-      if (worksWithoutStore === true && error instanceof StoreUnavailableError) return null;
-      throw error;
+      if (!(error instanceof StoreUnavailableError)) throw error;
+      if (worksWithoutStore === true) return null;
+      throw new StoreUnavailableError(
+        `${error.message}; this musterd cannot check certificates until then, so run musterctl on the server itself`,
+        { cause: error },
+      );
     }
   }
 

@@ -5,7 +5,12 @@ import { RequestError } from '@muster/control/common/errors';
 import { renderCluster, renderRebalance } from '@muster/control/render/render';
 import { renderRollingUpdates } from '@muster/control/render/rolling-updates';
 import { manualPage, StoreUnavailableError } from '@muster/core';
-import { quorumStatusOf, lacksMajority, describeQuorum } from '@muster/core/recovery';
+import {
+  forgottenServerProblem,
+  quorumStatusOf,
+  lacksMajority,
+  describeQuorum,
+} from '@muster/core/recovery';
 import { schedulerPolicyPatch } from '@muster/protocol/schemas/policy-schemas';
 import * as requests from '@muster/protocol/schemas/requests';
 import { sendJson } from '../http/exchange.ts';
@@ -75,25 +80,29 @@ export const clusterOperations = defineOperations({
   },
 });
 
-/** Its message already says how many servers answer. */
+/** Its message already says why etcd cannot be read. */
 export class NoMajorityError extends StoreUnavailableError {}
 
 /** If etcd has not been read within this time, the servers are polled to find out why. */
 const quorumCheckDelayMs = 1000;
 
 /**
- * Waits for the first read of the cluster, but fails early if etcd has lost its quorum.
+ * Waits for the first read of the cluster, but fails early if etcd has lost its quorum and no member
+ * serves its data, as after a boot.
  * @throws {NoMajorityError}
  */
 async function untilClusterIsRead({ units, servers, clock }: ControlContext): Promise<void> {
   if (servers?.isManaged !== true) return;
   const over = new AbortController();
-  const read = units.cluster().finally(() => over.abort());
+  const read = units.clusterForDisplay().finally(() => over.abort());
   const failEarly = async (): Promise<unknown> => {
     await clock.sleep(quorumCheckDelayMs, over.signal);
     const survey = over.signal.aborted ? null : await servers.look().catch(() => null);
     const votes = survey && quorumStatusOf(survey);
-    if (votes === null || !lacksMajority(votes)) return read;
+    const forgotten = survey && forgottenServerProblem(survey);
+    if (forgotten) throw new NoMajorityError('this server is no longer part of the cluster');
+    const isReadable = survey?.servers.some(({ member }) => member?.databaseBytes != null);
+    if (votes === null || !lacksMajority(votes) || isReadable === true) return read;
     throw new NoMajorityError(`${describeQuorum(votes)}; "musterctl servers" shows which are down`);
   };
   await Promise.race([read, failEarly()]);

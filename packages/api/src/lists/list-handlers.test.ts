@@ -7,7 +7,7 @@ test('a long list is written once for a snapshot, also while the store is silent
   const snapshot = { revision: 7, units: new Map() };
   let silentSince: number | null = null;
   const view = { snapshot: () => snapshot, silentSince: () => silentSince };
-  const units = { cluster: async () => view } as unknown as UnitRegistry;
+  const units = { clusterForDisplay: async () => view } as unknown as UnitRegistry;
   const context = { units, clock: {} as Clock };
   let renders = 0;
   const answer = incrementalListHandler('units', listRowKeyFunctions.units, ({ revision }) => {

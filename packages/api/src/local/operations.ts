@@ -24,7 +24,7 @@ export const localEtcdStatusOperations = defineOperations({
         const isRevoked = certificate !== null && storeOf(context).isRevoked(certificate);
         if (!isRevoked && socket.remoteAddress !== undefined)
           context.onServerCall?.(socket.remoteAddress);
-        return isRevoked ? { ...nothing, notice: report.notice } : report;
+        return isRevoked ? { ...nothing, isCallerRevoked: true, notice: report.notice } : report;
       },
     },
     PUT: {

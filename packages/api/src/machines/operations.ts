@@ -45,7 +45,7 @@ import {
   snapshotGetOperation,
   snapshotRead,
 } from '../lists/list-handlers.ts';
-import { snapshotForRequest } from '../lists/list-snapshot.ts';
+import { holdersForDisplay, snapshotForRequest } from '../lists/list-snapshot.ts';
 import { validateQuery, readValidJson } from '../v1/check-body.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 import {
@@ -74,7 +74,7 @@ export const machineOperations = defineOperations({
       handle: async (exchange, context) => {
         const known = await machineNamesWithoutEtcd(context);
         if (known !== null) return known;
-        const holders = (await context.access?.registry.follow())?.holders().values() ?? [];
+        const holders = (await holdersForDisplay(context)) ?? [];
         const snapshot = await snapshotForRequest(exchange, context);
         return sendSnapshotBody(exchange, context, renderMachineNames(snapshot, holders));
       },

@@ -10,7 +10,7 @@ import type { ClusterProblemsBody } from '@muster/protocol';
 import { toJsonBuffer } from '../http/exchange.ts';
 import type { JsonText } from '../http/exchange.ts';
 import { sendList, snapshotRead } from '../lists/list-handlers.ts';
-import { snapshotForRequest } from '../lists/list-snapshot.ts';
+import { holdersForDisplay, snapshotForRequest } from '../lists/list-snapshot.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 
 /** These limits keep the response small, however much is wrong. */
@@ -55,13 +55,13 @@ export const problemOperations = defineOperations({
         const survey = await context.servers?.recent(
           surveyLimitMs[reboots ? 'duringReboot' : 'usual'],
         );
-        const view = await context.units.cluster();
-        const holders = (await context.access?.registry.follow())?.holders();
+        const view = await context.units.clusterForDisplay();
+        const identities = await holdersForDisplay(context);
         const text = textOf(context, {
           snapshot: view.snapshot(),
           silentSince: view.silentSince(),
           survey: survey ?? undefined,
-          identities: holders && [...holders.values()],
+          identities,
         });
         return sendList(exchange, text);
       },

@@ -14,7 +14,7 @@ import { toJsonBuffer } from '../http/exchange.ts';
 import type { HttpExchange } from '../http/exchange.ts';
 import { writeContextOf } from '../http/write-context.ts';
 import { sendList, sendSnapshotBody, snapshotRead } from '../lists/list-handlers.ts';
-import { snapshotForRequest, etcdOutageField } from '../lists/list-snapshot.ts';
+import { snapshotForRequest, etcdOutageField, holdersForDisplay } from '../lists/list-snapshot.ts';
 import { validateBody, validateQuery, readValidJson } from '../v1/check-body.ts';
 import { defineOperations } from '../v1/define-operations.ts';
 import { machineIdInPath } from '../v1/read-request.ts';
@@ -51,15 +51,15 @@ export const osUpdateOperations = defineOperations({
       ...snapshotRead,
       summary: 'Lists which machines need a reboot, their progress, and what they wait for.',
       handle: async (exchange, context) => {
-        const { access, units, clock, explainer } = context;
+        const { units, clock, explainer } = context;
         const isNeeded = concernsEtcd(await snapshotForRequest(exchange, context));
         const silence = await etcdOutageField(context);
         const members =
           isNeeded && silence.silentSince === undefined
             ? await context.members?.probe().catch(() => null)
             : null;
-        const holders = (await access?.registry.follow())?.holders().values() ?? [];
-        const snapshot = (await units.cluster()).snapshot();
+        const holders = (await holdersForDisplay(context)) ?? [];
+        const snapshot = (await units.clusterForDisplay()).snapshot();
         const now = { at: clock.now(), members: members ?? null };
         const body = renderOsUpdates(snapshot, explainer, now);
         const absent = renderAbsentUpdateRows(snapshot, holders, body);

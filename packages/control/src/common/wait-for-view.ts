@@ -3,7 +3,7 @@ import type { Clock, ClusterView } from '@muster/core';
 
 /** Resolves when `isDone` holds, which is checked at each change, or after `timeoutMs` or an abort. */
 export async function waitForView(
-  view: ClusterView,
+  view: Pick<ClusterView, 'onChange'>,
   isDone: () => boolean,
   timeoutMs: number,
   { clock, signal }: { readonly clock: Clock; readonly signal: AbortSignal },

@@ -7,15 +7,17 @@ import { isMachineAbsent, renderAbsentMachines } from '../render/absent-machines
 /** Records that are in memory are returned at once, so a longer wait means that they are not. */
 const cacheWaitMs = 500;
 
-/** Returns the last known names if etcd has no leader and its records are not cached. Else null. */
+/** Returns the last known names if etcd has no leader and its records cannot be read. Else null. */
 export async function machineNamesWithoutEtcd(
   context: ControlContext,
 ): Promise<MachineNamesBody | null> {
   const known = (await context.machinesInOutage?.()) ?? [];
   if (known.length === 0) return null;
-  const view = await withTimeout(context.units.cluster(), cacheWaitMs, context.clock).catch(
-    () => null,
-  );
+  const view = await withTimeout(
+    context.units.clusterForDisplay(),
+    cacheWaitMs,
+    context.clock,
+  ).catch(() => null);
   if (view !== null) return null;
   const machines = known.map(({ id, names }) => ({ id, names, state: 'absent' as const }));
   return { revision: 0, machines: machines.sort((a, b) => (a.id < b.id ? -1 : 1)) };

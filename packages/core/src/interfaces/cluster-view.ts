@@ -1,6 +1,7 @@
 import type { BackupStorage } from '../model/backup-storage.ts';
 import type { MachineData } from '../model/data-copy.ts';
 import type { DataOperation } from '../model/data-operation.ts';
+import type { Identity } from '../model/access.ts';
 import type { Address } from '../model/address.ts';
 import { isHolder } from '../model/assignment.ts';
 import type { Assignment, Placement } from '../model/assignment.ts';
@@ -157,6 +158,15 @@ export interface ClusterView {
   /** Whether the next call of `changed` will include this machine. */
   hasMachineChanged(id: string): boolean;
   close(): Promise<void>;
+}
+
+/** A view whose records may come from a member of etcd that has no majority. */
+export interface DisplayView extends Pick<
+  ClusterView,
+  'snapshot' | 'silentSince' | 'atLeast' | 'onChange'
+> {
+  /** The records of the certificates, if the view was read from such a member. */
+  readonly lastKnownHolders?: readonly Identity[];
 }
 
 /**

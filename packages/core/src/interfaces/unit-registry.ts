@@ -20,7 +20,7 @@ import type { Restore } from '../recovery/restore.ts';
 import type { KeptCopy, KeptReleaseWrite } from '../recovery/kept.ts';
 import type { MachineData } from '../model/data-copy.ts';
 import type { DataOperation } from '../model/data-operation.ts';
-import type { ClusterSnapshot, ClusterView } from './cluster-view.ts';
+import type { ClusterSnapshot, ClusterView, DisplayView } from './cluster-view.ts';
 import type { NotifySettings, OngoingAlert, AlertWebhookUrls } from '../model/notify.ts';
 import type { Digest, Bundle } from '../model/bundle.ts';
 
@@ -180,6 +180,11 @@ export interface UnitRegistry {
    * dropped from memory when nobody has used a view for a minute.
    */
   cluster(): Promise<ClusterView>;
+  /**
+   * Like `cluster`, but if etcd is down before the records are in memory, it reads them from a single
+   * member, which needs no majority. No decision and no write may rest on this view.
+   */
+  clusterForDisplay(): Promise<DisplayView>;
   /**
    * Reads the certificate of the internal CA for routes, as PEM. etcd denies workers this read.
    * Returns null if no host has needed that CA yet.

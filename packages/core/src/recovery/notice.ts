@@ -49,6 +49,8 @@ export interface LocalEtcdReport {
   /** The highest revision that the machine has acted on, not counting those seen during a hold. */
   readonly revision: Revision;
   readonly isStoreWorking: boolean;
+  /** The certificate of the caller is revoked, so all fields but `notice` are empty. */
+  readonly isCallerRevoked?: boolean;
   /** The IP addresses of the servers that the machine uses. */
   readonly servers: readonly string[];
   /** The cluster's machines as this machine last knew them. Some may be newer than a backup. */

@@ -19,6 +19,8 @@ export interface SurveyedServer {
   readonly health: ServerHealth | null;
   /** A planned reason why the server may be unresponsive. Reboots are recorded elsewhere. */
   readonly busy?: (typeof serverBusyReasons)[number];
+  /** The server has answered that the certificate of the asking server is revoked. */
+  readonly refusesThisServer?: true;
 }
 
 export const serverBusyReasons = ['joining', 'leaving', 'maintenance'] as const;
@@ -54,6 +56,17 @@ export const noMajoritySteps = [
 ];
 
 export const noMajorityRemedy = noMajoritySteps.join('\n');
+
+/** Explains the outage that a forgotten server sees. Returns null on any other server. */
+export function forgottenServerProblem({ servers }: ServerSurvey) {
+  const other = servers.find(({ refusesThisServer }) => refusesThisServer)?.name;
+  if (other === undefined) return null;
+  return {
+    title: 'This server is no longer part of the cluster',
+    why: `${other} answers that it was forgotten, or that its certificate was revoked.`,
+    remedy: `Run on ${other} to see the cluster: musterctl status\nTo add this machine again, run on ${other}: musterctl token create server`,
+  };
+}
 
 export const stoppedMemberRemedy = 'Read its log there: journalctl -u muster-etcd';
 

@@ -1,5 +1,6 @@
 import {
   describeQuorum,
+  forgottenServerProblem,
   isLocalEtcdStopped,
   lacksMajority,
   noMajorityEffects,
@@ -22,12 +23,25 @@ export function serversLostWithMajority({ survey }: ProblemEvidence): SurveyedSe
   );
 }
 
+/** A musterd that has started during the outage has surveyed only the addresses of the others. */
+function identified(server: SurveyedServer, { identities = [] }: ProblemEvidence): SurveyedServer {
+  if (server.machine !== null) return server;
+  const holder = identities.find(
+    ({ role, address, revoked }) => role === 'server' && address === server.address && !revoked,
+  );
+  return holder
+    ? { ...server, machine: holder.name, name: holder.hostname ?? server.name }
+    : server;
+}
+
 export const findSilentEtcd: ProblemFinder = (evidence) => {
   const { snapshot, survey, silentSince: since } = evidence;
   if (since === null) return [];
+  const forgotten = survey && forgottenServerProblem(survey);
+  if (forgotten) return { ...forgotten, since };
   const title = 'Nothing can be changed and no unit fails over, because etcd does not answer';
   const stale = 'All else is what was known last.';
-  const lost = serversLostWithMajority(evidence);
+  const lost = serversLostWithMajority(evidence).map((server) => identified(server, evidence));
   if (survey === undefined || lost.length === 0) {
     const remedy = 'See which of its members answer: musterctl servers';
     return { title, why: `${noMajorityEffects}\n${stale}`, remedy, since };

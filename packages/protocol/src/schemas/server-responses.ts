@@ -72,6 +72,11 @@ const server = namedObject('Server', {
   busy: Type.Optional(
     enumOf(serverBusyReasons, { description: 'Why it is not expected to respond now.' }),
   ),
+  refusesThisServer: Type.Optional(
+    Type.Literal(true, {
+      description: 'It says that the server that responds here was forgotten or revoked.',
+    }),
+  ),
 });
 
 export const votes = namedObject('Votes', {

@@ -33,6 +33,11 @@ export const localEtcdStatusResponse = Type.Object({
   isStoreWorking: Type.Boolean({
     description: 'Whether a majority of its etcd has just responded.',
   }),
+  isCallerRevoked: Type.Optional(
+    Type.Boolean({
+      description: "The caller's certificate is revoked, so only `notice` is filled in.",
+    }),
+  ),
   servers: stringList('The IP addresses of its servers.'),
   machines: objectList('The machines that it last knew.', {
     id: Type.String(),

@@ -51,6 +51,12 @@ export class EtcdStore extends FailoverStore<SingleMemberStore> {
     return this.#options.endpoints;
   }
 
+  nearestMembers(): readonly SingleMemberStore[] {
+    const { all } = this.choice;
+    const own = all.filter(({ endpoint }) => hostOfEndpoint(endpoint) === this.#options.ownAddress);
+    return own.length > 0 ? own : all;
+  }
+
   /** Switches to other endpoints or certificates. Pending calls continue, and open watches fail. */
   reconfigure(options: EtcdOptions): void {
     if (this.#isClosed) return;

@@ -54,11 +54,13 @@ function toLong(digits: string): Long {
   return { low: Number(value & 0xffff_ffffn), high: Number(value >> 32n), unsigned: false };
 }
 
-function writeGet(writer: Writer, { range, limit, revision, newestFirst }: Get): Writer {
+function writeGet(writer: Writer, get: Get): Writer {
+  const { range, limit, revision, newestFirst, isSerializable } = get;
   writer.uint32(sized(1)).string(range.key);
   if (range.end !== null) writer.uint32(sized(2)).string(range.end);
   if (limit !== undefined) writer.uint32(varint(3)).int64(limit);
   if (revision !== undefined) writer.uint32(varint(4)).int64(revision);
+  if (isSerializable === true) writer.uint32(varint(7)).bool(true);
   if (newestFirst !== true) return writer;
   writer.uint32(varint(5)).uint32(sortDescending);
   return writer.uint32(varint(6)).uint32(sortByModRevision);

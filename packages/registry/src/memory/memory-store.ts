@@ -69,6 +69,7 @@ export class MemoryStore {
   readonly #watches = new Set<OpenWatch>();
   readonly #outages = new Set<string>();
   #isDown = false;
+  #isReadableInOutage = false;
   /** All commits, including compacted ones, which are no longer delivered. */
   #history: Commit[] = [];
   /** The machine whose request is being executed, or null between requests. */
@@ -102,6 +103,8 @@ export class MemoryStore {
       watch: (ranges, listener) =>
         this.#watch({ owner, ranges, listener, position: 0, isPaused: false }),
       members: this.members.connect((read) => this.#answer(owner, read)),
+      nearestMembers: () =>
+        this.#isReadableInOutage ? [{ txn: async (txn) => this.#txn(txn) }] : [],
       close: () => Promise.resolve(),
     };
   }
@@ -117,12 +120,19 @@ export class MemoryStore {
 
   /** Starts or ends an outage, for all machines or one. Calls fail then, and watches break. */
   outage(isOn: boolean, machine?: string): void {
+    this.#isReadableInOutage = false;
     if (machine === undefined) this.#isDown = isOn;
     else if (isOn) this.#outages.add(machine);
     else this.#outages.delete(machine);
     for (const watch of this.#watches) {
       if (this.#isUnreachable(watch.owner)) this.#break(watch, unavailable());
     }
+  }
+
+  /** Starts an outage in which one member still serves its own data. */
+  loseMajority(): void {
+    this.outage(true);
+    this.#isReadableInOutage = true;
   }
 
   /** Makes every lease of this machine report one second left, until it is renewed. */

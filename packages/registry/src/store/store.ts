@@ -40,6 +40,8 @@ export interface Store {
   watch(ranges: readonly WatchRange[], listener: WatchListener): Watch;
   /** Absent if the store has no members that a reboot could take down. */
   readonly members?: EtcdMemberDirectory;
+  /** Returns a connection to this machine's own member, or else one to each member. */
+  nearestMembers?(): readonly Pick<Store, 'txn'>[];
   close(): Promise<void>;
 }
 
@@ -130,6 +132,8 @@ export interface Get {
   readonly newestFirst?: boolean;
   /** The revision to read at. Defaults to the newest. */
   readonly revision?: Revision;
+  /** The member answers from its own data, which needs no majority and may be outdated. */
+  readonly isSerializable?: boolean;
 }
 
 /**

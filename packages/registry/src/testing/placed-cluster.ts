@@ -93,6 +93,7 @@ export class PlacedCluster {
       },
       dataOperations: units.dataOperations,
       noteRun: (entry) => units.noteRun(entry),
+      clusterForDisplay: () => units.clusterForDisplay(),
       cluster: () => {
         this.views += 1;
         return units.cluster();

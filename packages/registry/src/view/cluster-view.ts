@@ -3,6 +3,7 @@ import type {
   ChangeTracker,
   ClusterSnapshot,
   ClusterView,
+  DisplayView,
   Revision,
   Unsubscribe,
 } from '@muster/core';
@@ -12,9 +13,15 @@ import type { ConnectivityTracker } from '../store/connectivity.ts';
 import type { ParsedKey } from '../records/keys.ts';
 import { Informer } from './informer.ts';
 import type { WatchContext } from './informer.ts';
+import { readLastKnownCluster } from './last-known.ts';
+import type { LastKnownCluster } from './last-known.ts';
+import type { Store } from '../store/store.ts';
 
 interface SharedViewOptions extends WatchContext {
   readonly contact: Pick<ConnectivityTracker, 'onRevision' | 'unbrokenSince' | 'answeredAt'>;
+  readonly nearestMembers?: Store['nearestMembers'];
+  /** When etcd last answered an earlier process, in ms since the epoch. Null if that is unknown. */
+  readonly answeredBefore?: number | null | undefined;
 }
 
 const idleMs = 60_000;
@@ -24,6 +31,7 @@ const openTimeoutMs = 10_000;
 
 /** A call with retries can take this long, so a shorter silence is not reported as an outage. */
 const minSilenceMs = 5_000;
+const silenceCheckMs = 250;
 
 interface CachedCluster {
   readonly informer: Informer;
@@ -32,6 +40,8 @@ interface CachedCluster {
    * The last snapshot that was returned. Null if records have changed since, even at its revision.
    */
   lastSnapshot: ClusterSnapshot | null;
+  /** What a single member has answered while the informer could not read anything. */
+  lastKnown: Promise<LastKnownCluster> | null;
 }
 
 /**
@@ -45,12 +55,14 @@ export class SharedClusterView {
   readonly #collectors = new Set<ChangedKeys>();
   readonly #issued = new WeakSet<ClusterSnapshot>();
   readonly #closing = new AbortController();
+  readonly #createdAt: number;
   #cached: CachedCluster | null = null;
   #lastUse = 0;
   #idling: Promise<void> = Promise.resolve();
 
   constructor(options: SharedViewOptions) {
     this.#options = options;
+    this.#createdAt = options.clock.monotonic();
     options.identity.onChange(() => this.#changed.call());
   }
 
@@ -60,6 +72,58 @@ export class SharedClusterView {
    */
   async open(): Promise<ClusterView> {
     await this.#atLeast(1, openTimeoutMs);
+    return this.#newView();
+  }
+
+  /** See `UnitRegistry.clusterForDisplay`. @throws as `open` */
+  async openForDisplay(): Promise<DisplayView> {
+    const cached = this.#use();
+    const isRead = (): boolean => cached.informer.revision > 0;
+    if (isRead()) return this.open();
+
+    const over = new AbortController();
+    const opening = this.open().finally(() => over.abort());
+    const reading = this.#lastKnownInOutage(cached, over.signal);
+    const first = await Promise.any([opening, reading]).catch(() => opening);
+    if (!('holders' in first)) return first;
+
+    this.#options.identity.assertTrusted();
+    const live = this.#newView();
+    const { snapshot, holders, since } = first;
+    return {
+      lastKnownHolders: holders,
+      snapshot: () => (isRead() ? live.snapshot() : snapshot),
+      silentSince: () => (isRead() ? live.silentSince() : since),
+      atLeast: async (revision, timeoutMs) =>
+        isRead() || revision > snapshot.revision ? live.atLeast(revision, timeoutMs) : snapshot,
+      onChange: (listener) => live.onChange(listener),
+    };
+  }
+
+  /** Waits until etcd counts as down, and then reads one member. It rejects if the signal aborts. */
+  async #lastKnownInOutage(
+    cached: CachedCluster,
+    signal: AbortSignal,
+  ): Promise<LastKnownCluster & { readonly since: number }> {
+    const { clock, contact, nearestMembers, answeredBefore } = this.#options;
+    let since = this.#silentSince();
+    while (since === null) {
+      await clock.sleep(silenceCheckMs, signal);
+      signal.throwIfAborted();
+      since = this.#silentSince();
+    }
+    if (contact.answeredAt() === null) since = Math.round(answeredBefore ?? since);
+
+    cached.lastKnown ??= Promise.any(
+      (nearestMembers?.() ?? []).map((member) => readLastKnownCluster(member, this.#options)),
+    ).catch((error: unknown) => {
+      cached.lastKnown = null;
+      throw error;
+    });
+    return { ...(await cached.lastKnown), since };
+  }
+
+  #newView(): ClusterView {
     const subscriptions = new Set<Unsubscribe>();
     let collector: ChangedKeys | null = null;
     return {
@@ -126,9 +190,8 @@ export class SharedClusterView {
 
   #silentSince(): number | null {
     const { contact, clock } = this.#options;
-    const answeredAt = contact.answeredAt();
-    if (contact.unbrokenSince() !== null || answeredAt === null) return null;
-    const ms = clock.monotonic() - answeredAt;
+    if (contact.unbrokenSince() !== null) return null;
+    const ms = clock.monotonic() - (contact.answeredAt() ?? this.#createdAt);
     return ms < minSilenceMs ? null : Math.round(clock.now() - ms);
   }
 
@@ -160,6 +223,7 @@ export class SharedClusterView {
       ranges: [keys.all],
       apply: (changes) => {
         cached.lastSnapshot = null;
+        cached.lastKnown = null;
         const collect = (path: ParsedKey): void => {
           for (const collector of this.#collectors) collector.add(path);
         };
@@ -169,7 +233,7 @@ export class SharedClusterView {
       },
     });
     informer.onChange(() => this.#changed.call());
-    const cached: CachedCluster = { informer, model, lastSnapshot: null };
+    const cached: CachedCluster = { informer, model, lastSnapshot: null, lastKnown: null };
     informer.start();
     this.#idling = this.#idling.then(() => this.#closeWhenIdle(cached));
     return cached;

@@ -181,8 +181,12 @@ export class Informer {
     const isBusy = isDelivering || this.#readsBegun > this.#lastRead;
     if (this.#syncedSince !== null && !isBusy) this.resync();
     if (await this.#waitUntil(isThere, timeoutMs / 2)) return;
+    const what =
+      this.#revision === 0
+        ? 'the cluster could not be read'
+        : `revision ${revision} did not arrive (now at ${this.#revision})`;
     throw new StoreUnavailableError(
-      `etcd: revision ${revision} was not seen within ${timeoutMs} ms (now at ${this.#revision}); most members of etcd have to run and reach each other, and "musterctl servers" shows which do`,
+      `etcd: ${what} within ${timeoutMs} ms; most members of etcd have to run and reach each other, and "musterctl servers" shows which do`,
     );
   }
 

@@ -45,7 +45,12 @@ beforeEach(async () => {
     own: () => healthOf(1, { version: 'own' }),
     direct: {
       reports: async (addresses) =>
-        addresses.includes('10.0.0.2') ? [healthOf(2, { version: 'asked' })] : [],
+        new Map(
+          addresses.map((address) => [
+            address,
+            address === '10.0.0.2' ? { health: healthOf(2, { version: 'asked' }) } : null,
+          ]),
+        ),
       fetchEtcdVersion: async (address) => (address === '10.0.0.1' ? '3.5.30' : null),
     },
   };
@@ -56,6 +61,16 @@ test('servers are joined with their members and reports; an older musterd has no
   expect((await surveyManagedServers(sources)).servers[2]).toEqual(
     seenServer(3, {}, { health: null }),
   );
+});
+
+test('a forgotten server learns which server refuses it', async () => {
+  members = [1, 2, 3].map((n) => member(n, silentMember));
+  const direct = {
+    reports: async () => new Map([['10.0.0.2', { health: null, isCallerRevoked: true }]]),
+    fetchEtcdVersion: async () => null,
+  };
+  const { servers } = await surveyManagedServers({ ...sources, direct });
+  expect(servers.filter((each) => each.refusesThisServer)).toMatchObject([{ address: '10.0.0.2' }]);
 });
 
 test('a dead server that is removed while the survey waits for it is not listed', async () => {

@@ -1,6 +1,7 @@
 import { StoreUnavailableError } from '@muster/core';
 import { serverInMaintenance } from '@muster/core/recovery';
 import type {
+  LocalEtcdReport,
   SurveyedEtcdMember,
   SurveyedServer,
   ServerHealth,
@@ -8,10 +9,12 @@ import type {
 } from '@muster/core/recovery';
 import type { PolledEtcdMember, EtcdAdmin, Roster } from '@muster/registry';
 
+type DirectReport = Pick<LocalEtcdReport, 'health' | 'isCallerRevoked'>;
+
 /** Requests that go directly to other servers when etcd cannot be used. They never reject. */
 export interface DirectServerRequests {
-  /** Fetches the health from the musterd at each address, and omits those that do not respond. */
-  reports(addresses: readonly string[]): Promise<readonly ServerHealth[]>;
+  /** Fetches the report of the musterd at each address. It is null if that does not respond. */
+  reports(addresses: readonly string[]): Promise<ReadonlyMap<string, DirectReport | null>>;
   /** Returns the version of a running etcd, even one without a quorum. Null if none is running. */
   fetchEtcdVersion(address: string): Promise<string | null>;
 }
@@ -56,14 +59,23 @@ export async function surveyManagedServers(sources: ServerSurveySources): Promis
   const isWritable = current !== null && !asked.some(({ hasQuotaAlarm }) => hasQuotaAlarm);
   const hosts = listed.map(({ host }) => host);
   const addresses = new Set([...hosts, ...(roster?.servers ?? []).map(({ address }) => address)]);
-  const [members, reports] = await Promise.all([
+  const [members, answers] = await Promise.all([
     hasLeader || direct === null ? listed : probePeerPorts(listed, direct),
-    isWritable || direct === null
-      ? (current?.health.values() ?? [])
-      : direct.reports([...addresses]),
+    isWritable || direct === null ? null : direct.reports([...addresses]),
   ]);
+  const reports =
+    answers === null
+      ? (current?.health.values() ?? [])
+      : [...answers.values()].flatMap((answer) => answer?.health ?? []);
   const ownReport = own();
-  return sorted(join(roster, members, [...(ownReport === null ? [] : [ownReport]), ...reports]));
+  const servers = join(roster, members, [...(ownReport === null ? [] : [ownReport]), ...reports]);
+  return sorted(
+    servers.map((server) =>
+      answers?.get(server.address)?.isCallerRevoked === true
+        ? { ...server, refusesThisServer: true }
+        : server,
+    ),
+  );
 }
 
 /**

@@ -148,6 +148,7 @@ function readReport(f: JsonFields, callee: Callee, ca: string): VerifiedEtcdRepo
     notice: signed && notice && { ...notice, signed },
     revision: f.count('revision'),
     isStoreWorking: f.flag('isStoreWorking'),
+    ...(f.has('isCallerRevoked') && { isCallerRevoked: f.flag('isCallerRevoked') }),
     servers: f.listOfTexts('servers').filter((address) => isIP(address) !== 0),
     machines: machines.filter(({ address }) => isIP(address) !== 0),
     ...(f.has('revocations') && { revocations: readRevocations(f) }),

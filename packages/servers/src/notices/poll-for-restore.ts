@@ -77,10 +77,16 @@ export class LastStoreContactFile {
     }));
   }
 
+  /** Returns the time in ms since the epoch, or null if none was saved in this boot. */
+  async load(): Promise<number | null> {
+    const last = await this.#file.load().catch(() => null);
+    return last?.bootId === this.#bootId ? last.at : null;
+  }
+
   /** @param now - in ms since the epoch */
   async isRecent(now: number): Promise<boolean> {
-    const last = await this.#file.load().catch(() => null);
-    return last?.bootId === this.#bootId && Math.abs(now - last.at) < longOutageMs;
+    const at = await this.load();
+    return at !== null && Math.abs(now - at) < longOutageMs;
   }
 
   /** Saves the time, and ignores errors: without the file, the next musterd merely polls again. */

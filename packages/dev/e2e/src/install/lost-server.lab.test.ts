@@ -105,6 +105,11 @@ test('a lost majority and its return are sent to the webhook, and a login still 
   );
   for (const server of [1, 2, 3])
     await untilText(() => lab.sh(server, 'cat /var/lib/muster/alerts.json'), /:8099/);
+  await lab.sh(
+    2,
+    String.raw`printf '[Service]\nExecStart=/bin/sleep infinity\n[X-Fleet]\nMachineID=%s\n' $(cat /etc/machine-id) >/root/left.service
+    musterctl start /root/left.service`,
+  );
   await Promise.all([2, 3].map((server) => lab.sh(server, 'systemctl stop muster-etcd')));
 
   const musterctl = `musterctl --cluster ${first.name} --endpoint https://${first.address}:7450`;
@@ -115,6 +120,18 @@ test('a lost majority and its return are sent to the webhook, and a login still 
 
   const told = (): Promise<string> => lab.sh(worker, 'grep -o "^[BE].*no majority" /root/told');
   await untilText(told, /Began/);
+
+  // Nobody has asked this musterd anything, and it has never read etcd.
+  await Promise.all([2, 3].map((server) => lab.sh(server, 'systemctl kill -s STOP musterd')));
+  await lab.sh(1, 'systemctl restart musterd');
+  const { name: lost } = await lab.machine(2);
+  expect(await said(1, 'status')).toMatch(
+    new RegExp(`Unreachable: .*${lost}.*units are down: .*left\\.service.*musterctl recover`, 's'),
+  );
+  for (const command of ['list-units', 'explain left'])
+    expect(await said(1, command)).toMatch(/left\.service.*this is what was known at/s);
+  await Promise.all([2, 3].map((server) => lab.sh(server, 'systemctl kill -s CONT musterd')));
+
   await Promise.all([2, 3].map((server) => lab.sh(server, 'systemctl start muster-etcd')));
   await untilText(told, 'Began: etcd has no majority\nEnded: etcd has no majority');
 });

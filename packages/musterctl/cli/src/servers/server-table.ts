@@ -1,5 +1,6 @@
 import { escapeControls, formatBytes } from '@muster/core';
 import {
+  forgottenServerProblem,
   isLocalEtcdStopped,
   isCertificateExpiring,
   isDatabaseFull,
@@ -82,8 +83,17 @@ function databaseCell({ member, health }: Server): TableCell {
   return redIf(isDatabaseFull(health), text);
 }
 
+function forgottenServerLines(servers: readonly Server[]): string[] {
+  const problem = forgottenServerProblem({ servers });
+  if (problem === null) return [];
+  const details = [problem.why, ...problem.remedy.split('\n')];
+  return [problem.title, ...details.map((line) => `  ${escapeControls(line)}`)];
+}
+
 /** Returns the notes below the server table: the state of the quorum, and remedies. */
 export function serverTableNotes({ isManaged, votes, servers }: ServersBody): string[] {
+  const forgotten = forgottenServerLines(servers);
+  if (forgotten.length > 0) return forgotten;
   const moved = servers
     .filter(({ health }) => health?.lacksAddress === true)
     .map(({ name }) => `${escapeControls(name)} has lost its address. ${lostAddressRemedy}`);
@@ -100,6 +110,8 @@ export function serverTableNotes({ isManaged, votes, servers }: ServersBody): st
 
 /** Returns what `musterctl status` says without a majority, if musterd has no records in memory. */
 export function outageLines(body: ServersBody): string[] {
+  const forgotten = forgottenServerLines(body.servers);
+  if (forgotten.length > 0) return forgotten;
   const silent = body.servers.filter(({ member }) => member?.answers === false);
   if (silent.length === 0 || !lacksMajority(body.votes)) return [];
   const names = escapeControls(silent.map(({ name }) => name).join(', '));

@@ -53,8 +53,20 @@ test('servers shows a row for each, and status the same last line', async () => 
   );
 });
 
-test('without a majority, status fails, and servers names the way out', async () => {
-  await serve([seenServer(1, { hasLeader: false }), dead(2), dead(3)]);
+test('a forgotten server says so, and offers no recovery', async () => {
+  await serve([dead(1), { ...dead(2), refusesThisServer: true }, dead(3)]);
+  api.cluster.store.outage(true);
+  for (const verb of ['status', 'servers']) {
+    const { out, err } = await musterctl(verb);
+    expect(out + err).toMatch(
+      /no longer part of the cluster\n {2}m2 answers that it was forgotten/,
+    );
+    expect(out + err).not.toMatch(/recover|majority/);
+  }
+});
+
+test('after a boot without a majority, status fails, and servers names the way out', async () => {
+  await serve([seenServer(1, { hasLeader: false, databaseBytes: null }), dead(2), dead(3)]);
   api.cluster.store.outage(true);
   expect(await musterctl('status')).toMatchObject({
     status: 3,

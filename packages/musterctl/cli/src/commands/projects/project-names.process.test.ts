@@ -170,7 +170,7 @@ test('--exit-code accepts a unit that is not meant to run', async () => {
 });
 
 test('during an outage of etcd, status shows a project as it was last known', async () => {
-  made.api.cluster.store.outage(true);
+  made.api.cluster.store.loseMajority();
   // The API reports a silent store only after some seconds.
   while ((await statusOf('list-units')) === 0);
   expect(await run('status store')).toMatchObject({

@@ -93,8 +93,7 @@ test('a stuck rollout is one problem with its failed unit, and a drain is none',
 
 test('while etcd is silent, status shows the problems that were known last and ends with 3', async () => {
   made.report('web.service', { activeState: 'inactive', subState: 'dead' });
-  await status();
-  made.api.cluster.store.outage(true);
+  made.api.cluster.store.loseMajority();
   const ended = await until('the outage to be noticed', async () => {
     const answer = await status();
     return answer.out.includes('etcd does not answer') && answer;
