@@ -93,6 +93,8 @@ test('a stuck rollout is one problem with its failed unit, and a drain is none',
 
 test('while etcd is silent, status shows the problems that were known last and ends with 3', async () => {
   made.report('web.service', { activeState: 'inactive', subState: 'dead' });
+  // The store delivers the report in microtasks, which the outage would cut off.
+  await new Promise((resolve) => setImmediate(resolve));
   made.api.cluster.store.loseMajority();
   const ended = await until('the outage to be noticed', async () => {
     const answer = await status();
