@@ -189,7 +189,7 @@ export interface Canary {
   readonly excused: readonly string[];
   /** Prefixes of the hashes of the unit files in use before the installation, if they were noted. */
   readonly unitFiles?: readonly string[];
-  /** The leader could connect to the machine's API before the installation. */
+  /** Before the installation, the leader could connect to its API, or it led other machines itself. */
   readonly wasReachable?: true;
   /** Present once the machine has rebooted and passed its check. */
   readonly soak?: {

@@ -3,8 +3,8 @@ import type { Revision } from './unit.ts';
 /** A machine whose API has answered a leader at least once. */
 export interface ReachedMachine {
   readonly machine: string;
-  /** The boot in which it last answered. */
-  readonly bootId: string;
+  /** The boot in which a canary last answered. Others lack it, so that their reboots write nothing. */
+  readonly bootId?: string | undefined;
   /** The last probe has failed. Only a canary gets this mark, which delays the end of its soak. */
   readonly isSuspect?: true | undefined;
   /** When its probes began to fail, in ms since the epoch. It is set once that is confirmed. */

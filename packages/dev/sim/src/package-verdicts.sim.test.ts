@@ -64,6 +64,15 @@ describe('status', () => {
     expect([await cluster.problems(), cluster.store.writes]).toEqual([[], writes]);
   });
 
+  test('writes nothing when a machine that is no canary has rebooted', async () => {
+    await begin(2);
+    const { reachability } = await cluster.snapshot();
+    expect(reachability?.machines).toHaveLength(1);
+    await cluster.cutPower(cluster.host('m2'));
+    await cluster.run(minuteMs);
+    expect((await cluster.snapshot()).reachability).toEqual(reachability);
+  });
+
   test('names a leader that is cut off, whose canary neither fails nor passes', async () => {
     await begin(3);
     await update('2');
@@ -97,6 +106,19 @@ test('a canary whose port opens late after its boot waits, and then passes', asy
   expect(await verdict()).toBeNull();
 });
 
+test('a canary that leads does not pass while it has lost all other machines', async () => {
+  await begin(2);
+  cluster.host('m2').apt.installed.delete('app');
+  cluster.archive.set('app', '2');
+  await cluster.set({ install: 'all', rollback: true, soakMs: 2 * minuteMs, settleMs: 1000 });
+  await untilSoaking();
+  cluster.store.outage(true, 'm2');
+  await cluster.run(4 * minuteMs);
+  expect((await cluster.rollout())?.stage).toBe('soaking');
+  cluster.store.outage(false, 'm2');
+  expect(await verdict()).toBeNull();
+});
+
 test('a canary that was closed before the installation passes', async () => {
   await begin(3);
   cluster.dropsProbe = (_, to) => to === 'm3';
@@ -119,6 +141,14 @@ test.each([
   });
   cluster.failedOnHosts = later;
   expect(await verdict()).toBe(expected);
+});
+
+test('a soak that ends before the failure of a host unit is confirmed does not pass', async () => {
+  await begin(2);
+  await update('2', 65_000);
+  await untilSoaking();
+  cluster.failedOnHosts = ['cron.service'];
+  expect(await verdict()).toBe('During the soak, cron.service of the host has failed.');
 });
 
 async function withDestroyedUnits(seed: number): Promise<void> {

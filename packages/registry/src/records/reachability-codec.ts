@@ -6,7 +6,7 @@ export const { encode: encodeReachability, parse: parseReachability } =
   singletonCodec<Reachability>({
     machines: field.objects({
       machine: field.text,
-      bootId: field.text,
+      bootId: field.optional(field.text),
       isSuspect: field.trueOrAbsent,
       silentSince: field.optional(field.amount),
     }),

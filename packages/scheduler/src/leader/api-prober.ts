@@ -138,22 +138,23 @@ export class ApiProber {
     const absentSince = new Map<string, number>();
     const entries = new Map<string, ReachedMachine>();
     for (const stored of reachability?.machines ?? []) {
-      const { machine, bootId } = stored;
+      const { machine } = stored;
       const since = this.#absentSince.get(machine) ?? now;
       if (!machines.has(machine)) absentSince.set(machine, since);
       if (now - since >= forgetMs || machines.get(machine)?.apiUrl === null) continue;
       const silentSince =
         stored.silentSince ?? this.#confirmedSince(this.#watches.get(machine)?.misses ?? null);
       // The leader cannot tell whether others could connect to it.
-      if (machine === leader?.machine) entries.set(machine, { machine, bootId });
-      else if (silentSince !== undefined) entries.set(machine, { machine, bootId, silentSince });
+      if (machine === leader?.machine) entries.set(machine, { machine });
+      else if (silentSince !== undefined) entries.set(machine, { machine, silentSince });
       else if (answers.has(machine) && isProbedCanary(snapshot, machine))
-        entries.set(machine, { machine, bootId, isSuspect: true });
+        entries.set(machine, { machine, isSuspect: true });
       else entries.set(machine, stored);
     }
     this.#absentSince = absentSince;
     for (const [machine, { bootId }] of this.#watches)
-      if (answers.get(machine) === true) entries.set(machine, { machine, bootId });
+      if (answers.get(machine) === true)
+        entries.set(machine, isProbedCanary(snapshot, machine) ? { machine, bootId } : { machine });
     return [...entries.values()];
   }
 

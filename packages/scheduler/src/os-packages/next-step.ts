@@ -17,7 +17,7 @@ import {
 import type { Canary, ClusterSnapshot, PackageUpdates, RequestedMove } from '@muster/core';
 import type { ErrorComparison } from '@muster/core/routes';
 import type { Model } from '../model/model.ts';
-import { canaryApiState, closedApiReason } from '../reboots/canary-api.ts';
+import { canaryApiState, closedApiReason, isCanaryLeftAlone } from '../reboots/canary-api.ts';
 import { packagesOfPlan } from '../reboots/package-rules.ts';
 import { withUsualCrashes } from '../reboots/usual-crashes.ts';
 import { judgeUnits } from './blame.ts';
@@ -269,6 +269,7 @@ function isInDoubt(model: Model, canary: Canary): boolean {
   return (
     isRecoveringFromCrash(model, canary) ||
     failedHostUnits(model, canary).length > 0 ||
+    isCanaryLeftAlone(model.snapshot, canary.machine) ||
     canaryApiState(model.snapshot, canary.machine) === 'unknown'
   );
 }

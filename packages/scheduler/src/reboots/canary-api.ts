@@ -6,8 +6,12 @@ function entryOf({ reachability }: ClusterSnapshot, id: string): ReachedMachine 
   return reachability?.machines.find(({ machine }) => machine === id);
 }
 
-/** Whether a leader has reached the machine's API, and has not found it silent since. */
-export function isApiReachable(snapshot: ClusterSnapshot, id: string): boolean {
+/**
+ * Whether a leader has reached the machine's API, and has not found it silent since. The leader
+ * itself counts as reachable if it is not alone.
+ */
+export function isReachable(snapshot: ClusterSnapshot, id: string): boolean {
+  if (snapshot.leader?.machine === id) return snapshot.machines.size > 1;
   const entry = entryOf(snapshot, id);
   return entry !== undefined && entry.silentSince === undefined;
 }
@@ -26,6 +30,15 @@ export function canaryApiState(
   if (entry.silentSince !== undefined) return 'closed';
   const hasAnswered = entry.bootId === snapshot.machines.get(id)?.bootId && !entry.isSuspect;
   return hasAnswered ? 'fine' : 'unknown';
+}
+
+/**
+ * Whether a canary has lost all other machines since its installation, as the only server does if it
+ * closes its ports. That is no proof, because they may be down. It ends when the record forgets them.
+ */
+export function isCanaryLeftAlone(snapshot: ClusterSnapshot, id: string): boolean {
+  const hadOthers = snapshot.reachability?.machines.some(({ machine }) => machine !== id) === true;
+  return hadOthers && snapshot.machines.size === 1 && isProbedCanary(snapshot, id);
 }
 
 /** Whether the machine is a canary at work, to which the leader could connect before it installed. */

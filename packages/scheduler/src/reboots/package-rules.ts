@@ -10,7 +10,7 @@ import {
 } from '@muster/core';
 import type { Canary, ClusterSnapshot, Machine, PackageChange, PackageUpdates } from '@muster/core';
 import type { Model } from '../model/model.ts';
-import { isApiReachable } from './canary-api.ts';
+import { isReachable } from './canary-api.ts';
 import type { Reboot } from './context.ts';
 import { isFailing } from './health.ts';
 import { assignedUnitFiles } from './old-packages.ts';
@@ -92,7 +92,7 @@ export function withPermission(
     ...new Set([...(updates.canary?.unitFiles ?? []), ...assignedUnitFiles(model.snapshot)]),
   ];
   const release = report?.upgrade?.to ?? updates.canary?.release;
-  const wasReachable = updates.canary?.wasReachable ?? isApiReachable(model.snapshot, id);
+  const wasReachable = updates.canary?.wasReachable ?? isReachable(model.snapshot, id);
   const canary = {
     machine: id,
     packages,
