@@ -8,7 +8,7 @@ add_archive() {
   sed -i s/bookworm/trixie/ "$root/etc/apt/sources.list"
   inside "$root" apt-get -qq -o Acquire::Check-Valid-Until=false -o Acquire::Languages=none update
   inside "$root" apt-get clean
-  inside "$root" apt-get -qq --download-only dist-upgrade tzdata-legacy
+  inside "$root" apt-get -qq --download-only dist-upgrade tzdata-legacy linux-sysctl-defaults
   put "$archive/dists/bookworm/main/binary-amd64/Packages" </dev/null
   for package in "$root"/var/cache/apt/archives/*.deb; do
     dpkg-deb --field "$package"

@@ -197,6 +197,7 @@ list_split_packages() {
   grep -q '^bookworm ' release/codenames || return 0
   if grep -qs '^[^#]' "$ROOT/etc/crypttab"; then echo systemd-cryptsetup; fi
   if has_package tzdata; then echo tzdata-legacy; fi
+  if has_package procps || has_package iputils-ping; then echo linux-sysctl-defaults; fi
   if has_package docker.io; then echo docker-cli; fi
   if has_package mariadb-client; then echo mariadb-client-compat; fi
 }
@@ -272,6 +273,14 @@ assert_undo_possible() {
     fail "the machine could not take the upgrade back, because $refusal. Change that, or add --force"
 }
 
+# These images need a new boot loader on the EFI partition, which no undo restores (Debian bug 1132330).
+assert_no_arm64_cloud_image() {
+  grep -q '^bookworm ' release/codenames && [ ! -e upgrading ] || return 0
+  [ -e "$ROOT/etc/cloud-release" ] && [ -d "$ROOT/sys/firmware/efi" ] || return 0
+  has_package grub-efi-arm64-bin && ! has_package grub-cloud-arm64 || return 0
+  fail "Debian's arm64 cloud image may not boot afterwards. Upgrade it by hand, and before the reboot run: touch /etc/grub.d/enable_cloud && apt install grub-cloud-arm64"
+}
+
 # Takes the bytes that still have to be downloaded.
 assert_upgrade_fits() {
   local needed
@@ -286,6 +295,7 @@ assert_upgrade_fits() {
 # Plans, checks and downloads the upgrade, with the pins in the file "excluded".
 freeze_upgrade() {
   local missing
+  assert_no_arm64_cloud_image
   write_preferences <excluded
   list_updates all >allowed
   list_split_packages >release/additions

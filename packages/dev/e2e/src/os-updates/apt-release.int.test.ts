@@ -182,6 +182,23 @@ test('a package that Debian 13 has split off is added if the machine has its ori
   expect(await installed()).toBe('app=13 base-files=13 libnew=13 tzdata=13 tzdata-legacy=13');
 });
 
+test('a machine with procps gets the default settings of the kernel', async () => {
+  await publish('bookworm', '12', { procps: '' });
+  await sh(`dpkg -i ${pool('bookworm').directory}/stable/procps.deb`);
+  await publish('trixie', '13', { 'linux-sysctl-defaults': '' });
+  expect((await freeze())?.plan.map(({ name }) => name)).toContain('linux-sysctl-defaults');
+});
+
+test("Debian's cloud image for arm64 is refused if it boots with UEFI, even with --force", async () => {
+  await publish('bookworm', '12', { 'grub-efi-arm64-bin': '' });
+  await sh(`dpkg -i ${pool('bookworm').directory}/stable/grub-efi-arm64-bin.deb`);
+  put('root/sys/firmware/efi/fw_platform_size', '64');
+  box.choices = { release: 'trixie', upgrade: { isForced: true } };
+  expect(await freeze()).toMatchObject({ state: 'ready', upgrade: { to: 'trixie' } });
+  put('root/etc/cloud-release', 'ID=genericcloud');
+  expect(await refusal()).toMatch(/may not boot.*apt install grub-cloud-arm64$/);
+});
+
 test('an upgrade that muster 0.6.0 has frozen keeps its plan', async () => {
   put('root/etc/crypttab', 'data /dev/sdb none\n');
   await publish('trixie', '13', { 'systemd-cryptsetup': '' });

@@ -38,7 +38,7 @@ export async function mirrorNextRelease(
   const sources = await readFile(`${directory}/apt/sources.list`, 'utf8');
   await configureApt(directory, sources.replaceAll(from, to));
   for (const { machine } of (await lab.status()).machines)
-    await download(lab, machine, directory, 'dist-upgrade tzdata-legacy');
+    await download(lab, machine, directory, 'dist-upgrade tzdata-legacy linux-sysctl-defaults');
   await addToMirror(directory, 'Packages.next');
   for (const [release, index] of [
     [from, 'Packages'],
