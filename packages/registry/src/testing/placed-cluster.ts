@@ -25,7 +25,7 @@ import {
 import { encodeUnitState } from '../records/state-codec.ts';
 import { encodeRebalance } from '../records/move-codec.ts';
 import { encodeRestore } from '../records/restore-codec.ts';
-import { openFakeRegistry } from '../fake-registry.ts';
+import { MemoryIdentityStore, openFakeRegistry } from '../fake-registry.ts';
 import { createKeyBuilder } from '../records/keys.ts';
 import { MemoryStore } from '../memory/memory-store.ts';
 import { prefixRange } from '../store/store.ts';
@@ -54,7 +54,10 @@ export class PlacedCluster {
   behaviour: ((unit: Unit, file: string) => Behaviour) | null = null;
   /** How often `cluster` was called. */
   views = 0;
-  readonly #registry = openFakeRegistry(this.store, { machineId: 'the-api' });
+  readonly #options = { machineId: 'the-api', knownStore: new MemoryIdentityStore() };
+  readonly #registry = openFakeRegistry(this.store, this.#options);
+  /** The registry that gives the API its views. */
+  #viewer = this.#registry;
   readonly trackChanges = () => this.#registry.trackChanges();
   readonly #direct = this.store.connect('the test');
   readonly #machines = new Map<string, Omit<Machine, 'modRevision'>>();
@@ -93,10 +96,10 @@ export class PlacedCluster {
       },
       dataOperations: units.dataOperations,
       noteRun: (entry) => units.noteRun(entry),
-      clusterForDisplay: () => units.clusterForDisplay(),
+      clusterForDisplay: () => this.#viewer.units.clusterForDisplay(),
       cluster: () => {
         this.views += 1;
-        return units.cluster();
+        return this.#viewer.units.cluster();
       },
       routeCaCertificate: () => units.routeCaCertificate(),
       writeRoute: (route) => units.writeRoute(route),
@@ -131,7 +134,14 @@ export class PlacedCluster {
 
   async close(): Promise<void> {
     this.store.outage(false);
+    if (this.#viewer !== this.#registry) await this.#viewer.close();
     await this.#registry.close();
+  }
+
+  /** Starts an outage in which the API has no records in memory, as if nobody had asked it before. */
+  loseMajority(): void {
+    this.store.loseMajority();
+    this.#viewer = openFakeRegistry(this.store, this.#options);
   }
 
   /** Registers a machine, or changes the facts that it publishes. */

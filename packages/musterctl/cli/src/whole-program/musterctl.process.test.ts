@@ -219,16 +219,12 @@ error: nothing was stored
 test('while etcd is silent, lists say how old they are and exit with 3 [nightly]', async () => {
   unitFile('web@.service', simple);
   await musterctl('start', 'web@1');
-  const before = await musterctl('list-units');
-  expect(before).toMatchObject({ status: 0, err: '' });
-  cluster.store.outage(true);
-  // The API reports a silent store only after some seconds.
-  let silent = before;
-  while (silent.status === 0) silent = await musterctl('list-units');
+  cluster.loseMajority();
+  const silent = await musterctl('list-units');
   const err = expect.stringMatching(
     /^error: etcd does not answer: this is what was known at \d{4}-\d\d-\d\dT[\d:.]+Z\n$/,
   );
-  expect(silent).toEqual({ status: 3, out: before.out, err });
+  expect(silent).toEqual({ status: 3, out: expect.stringContaining('web@1.service'), err });
   // The line of this machine's musterd may have the reason, such as a lost address.
   const status = await musterctl('status');
   expect(status).toMatchObject({ status: 3, out: expect.stringContaining('musterctl servers') });
@@ -239,8 +235,9 @@ test('while etcd is silent, lists say how old they are and exit with 3 [nightly]
   const { out } = await musterctl('status', '-o', 'json');
   expect(JSON.parse(out)).toHaveProperty('silentSince', expect.any(Number));
   cluster.store.outage(false);
-  while (silent.status === 3) silent = await musterctl('list-units');
-  expect(silent).toEqual(before);
+  let after = silent;
+  while (after.status === 3) after = await musterctl('list-units');
+  expect(after).toEqual(ok(silent.out));
 }, 60_000);
 
 describe('stop, unload, restart, destroy', () => {

@@ -1,7 +1,6 @@
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import path from 'node:path';
-import { until } from '../../../../../registry/src/testing/fixture.ts';
 import { idOf, MadeUpCluster } from '../../../../../api/src/testing/made-up-cluster.ts';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
@@ -93,14 +92,9 @@ test('a stuck rollout is one problem with its failed unit, and a drain is none',
 
 test('while etcd is silent, status shows the problems that were known last and ends with 3', async () => {
   made.report('web.service', { activeState: 'inactive', subState: 'dead' });
-  // The store delivers the report in microtasks, which the outage would cut off.
-  await new Promise((resolve) => setImmediate(resolve));
-  made.api.cluster.store.loseMajority();
-  const ended = await until('the outage to be noticed', async () => {
-    const answer = await status();
-    return answer.out.includes('etcd does not answer') && answer;
-  });
-  expect(ended.status).toBe(3);
+  made.api.cluster.loseMajority();
+  const ended = await status();
+  expect(ended).toMatchObject({ status: 3, out: expect.stringContaining('etcd does not answer') });
   expect(problemLines(ended)).toContain(
     '    web.service has ended on ams-01, so the service is down',
   );
