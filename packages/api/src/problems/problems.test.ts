@@ -229,6 +229,17 @@ describe('units', () => {
     expect(await moves()).toMatchObject([{ units: ['db.service'] }]);
   });
 
+  test('a service at its start limit has to be started again', async () => {
+    made.report('db.service', {
+      activeState: 'failed',
+      subState: 'failed',
+      result: 'start-limit-hit',
+    });
+    expect(await problems()).toMatchObject([
+      { code: 'unit-failed', remedy: expect.stringContaining('musterctl restart db.service') },
+    ]);
+  });
+
   test('a new unit is a problem only if no machine can take it', async () => {
     const gpu = `${file}[X-Fleet]\nMachineMetadata=gpu=yes\n`;
     await client.writeUnits([
@@ -299,16 +310,16 @@ describe('the cluster', () => {
 
   test('while etcd is silent, that is the first problem, and the others are those known last', async () => {
     made.fail('db.service', 1);
-    const before = await read();
-    made.api.cluster.store.outage(true);
-    const silent = await until('the outage to be noticed', async () => {
-      const body = await read();
-      return body.silentSince !== undefined && body;
-    });
-    const etcd = { code: 'etcd-silent', since: silent.silentSince };
-    expect(silent.causes).toMatchObject([etcd, ...before.causes]);
+    made.api.cluster.loseMajority();
+    const silent = await read();
+    expect(silent.silentSince).toEqual(expect.any(Number));
+    expect(silent.causes).toMatchObject([
+      { code: 'etcd-silent', since: silent.silentSince },
+      { code: 'unit-failed', units: ['db.service'] },
+    ]);
     made.api.cluster.store.outage(false);
     await until('etcd to answer', async () => (await read()).total === 1);
+    expect(await problems()).toEqual(silent.causes.slice(1));
   });
 });
 

@@ -16,4 +16,4 @@ export function detailsHintOf(
 }
 
 /** Quotes a unit name if it has a backslash, its only character that is special to a shell. */
-const forShell = (unit: string): string => (unit.includes('\\') ? `'${unit}'` : unit);
+export const forShell = (unit: string): string => (unit.includes('\\') ? `'${unit}'` : unit);

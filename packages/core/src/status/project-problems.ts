@@ -12,6 +12,8 @@ export function concernsProject(
   of: ProjectParts,
 ): boolean {
   if (project === of.name || units.some((unit) => of.units.has(unit))) return true;
+  // Without etcd, all else that is known about the project may be out of date.
+  if (code === 'etcd-silent') return true;
   // The problems of proxies name no units, but affect all projects that have routes.
   return of.hasRoutes && code.startsWith('proxy-');
 }

@@ -12,6 +12,7 @@ import { unitFactsIn } from '../unit-facts/unit-facts.ts';
 import { optionValues } from '../unit-file/parser.ts';
 import { templateOrName, templateOf } from '../unit-file/unit-name.ts';
 import { isServing } from './condition.ts';
+import { forShell } from './details-hint.ts';
 import {
   explainFailure,
   describeFailedOutcome,
@@ -70,6 +71,8 @@ export function conditionProblemFinder(
       const invocationId = state?.invocationId;
       // The agent refuses a job with `Once=yes` after its run has failed.
       const hasFailedOnce = isRefused && state?.mark?.stage === 'failed';
+      const hasGivenUp =
+        condition === 'failed' && !isRefused && state?.result === 'start-limit-hit';
       const units = [...new Set(group.map((copy) => copy.unit))];
       const machines = [...new Set(group.map((copy) => copy.machine))];
       // The start of the problem is unknown for these conditions: each restart resets `since`, and
@@ -82,6 +85,9 @@ export function conditionProblemFinder(
         remedy: remedies[isRefused ? 'refused' : condition],
         ...(condition === 'flapping' && {
           why: `It is down after each crash, until it is restarted. That has happened ${first.flapping} times in 10 minutes.`,
+        }),
+        ...(hasGivenUp && {
+          remedy: `${correctCause}\nIf it stays down after that: musterctl restart ${forShell(unit)}`,
         }),
         ...failedRestoreAdvice(snapshot, unit, now),
         ...(hasFailedOnce && failedOnceTexts(state)),

@@ -40,13 +40,9 @@ export function projectHealth(
     units: new Set(own.map(({ body }) => body.name)),
     hasRoutes: ownRoutes.length > 0,
   };
-  // Without etcd, all else that is known about the project may be out of date.
   const problems = mainProblems(
     answers.problems,
-    (each) =>
-      each.code === 'etcd-silent' ||
-      concernsProject(each, parts) ||
-      ownRoutes.some((route) => concernsRoute(each, route)),
+    (each) => concernsProject(each, parts) || ownRoutes.some((route) => concernsRoute(each, route)),
   );
   const worst = copies
     .map(({ status }) => status)

@@ -170,16 +170,23 @@ test('--exit-code accepts a unit that is not meant to run', async () => {
 });
 
 test('during an outage of etcd, status shows a project as it was last known', async () => {
-  made.api.cluster.store.loseMajority();
-  // The API reports a silent store only after some seconds.
-  while ((await statusOf('list-units')) === 0);
+  made.api.cluster.loseMajority();
   expect(await run('status store')).toMatchObject({
     status: 3,
-    out: expect.stringContaining('3/3 healthy'),
+    out: expect.stringMatching(/3\/3 healthy.*no unit fails over, because etcd does not answer/s),
     err: expect.stringContaining('this is what was known at'),
   });
   expect(await run('status db')).toMatchObject({ status: 4, out: '' });
   made.api.cluster.store.outage(false);
+});
+
+test('during an outage of etcd, explain says how old its answer is', async () => {
+  made.api.cluster.loseMajority();
+  expect(await run('explain db')).toMatchObject({
+    status: 3,
+    out: expect.stringContaining('db.service is placed'),
+    err: expect.stringContaining('this is what was known at'),
+  });
 });
 
 test('events --since keeps health events, which have no time', async () => {

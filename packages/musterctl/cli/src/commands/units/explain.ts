@@ -6,6 +6,7 @@ import { parseUnitName } from '@muster/core';
 import type { PlacementExplainBody } from '@muster/protocol';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { expandBraces } from '@muster/cli-base/args/expand-braces';
+import { assertFreshResponse } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { backupStopNotes } from '@muster/cli-base/output/backup-lines';
 import { explanationLines } from '@muster/cli-base/output/explanation-lines';
@@ -39,6 +40,7 @@ export function defineExplainVerb(verb: Command, context: CommandContext): void 
       }
       await print(context, found, options);
       for (const problem of problems) context.terminal.printError(problem);
+      assertFreshResponse(context);
       if (problems.length > 0) {
         throw new CommandFailedError(`${problems.length} of the arguments could not be explained`);
       }
