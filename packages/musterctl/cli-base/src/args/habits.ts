@@ -7,6 +7,7 @@ export const verbSynonyms: ReadonlyMap<string, readonly [string, ...string[]]> =
   ['deploy', ['apply']],
   ['ps', ['list-units']],
   ['rollback', ['rollout', 'undo']],
+  ['secret', ['credential']],
   ['projects', ['rollout', 'show']],
   ['routes list', ['routes']],
 ] as const);
@@ -25,8 +26,7 @@ export const suggestedCommands: ReadonlyMap<string, string> = new Map([
   ['daemon-reload', 'plan DIRECTORY'],
   ['node', 'list-machines'],
   ['nodes', 'list-machines'],
-  ['secret', 'credential list'],
-  ['secrets', 'credential list'],
+  ['secrets', 'secret list'],
   ['delete', 'destroy UNIT'],
   ['machine list', 'list-machines'],
   ['apply --dry-run', 'plan DIRECTORY'],

@@ -86,6 +86,8 @@ describe('normalizing the command line', () => {
     ['ps -a', 'list-units -a'],
     ['rollback --yes shop 3', 'rollout undo --yes shop 3'],
     ['help rollback', 'rollout undo --help'],
+    ['secret set key', 'credential set key'],
+    ['help secret undo', 'credential undo --help'],
     ['projects', 'rollout show'],
     ['routes list', 'routes'],
     ['journal logs', 'journal logs'],

@@ -292,6 +292,7 @@ const latestVerbs: ReadonlySet<string> = new Set([
   'unfollow',
   'preview',
   'disk',
+  'secret',
 ]);
 
 /**

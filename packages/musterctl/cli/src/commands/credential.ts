@@ -47,7 +47,7 @@ const columns: Columns<CredentialListBody['credentials'][number]> = {
 
 export function defineCredentialVerb(credential: Command, context: CommandContext): void {
   const { connect, printResult } = context;
-  credential.description('manage secrets for units');
+  credential.alias('secret').description('manage secrets for units');
   credential
     .command('set')
     .description('store a value, and restart the units that load it')

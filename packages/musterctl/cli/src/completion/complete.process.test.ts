@@ -101,6 +101,8 @@ describe('other words', () => {
   test.each([
     [['st'], ['status', 'start', 'stop']],
     [['__'], []],
+    [['sec'], ['secret']],
+    [['secret', 'd'], ['discard']],
     [
       ['metadata', ''],
       ['set', 'remove', 'help'],

@@ -100,10 +100,10 @@ async function verbsAt(cursor: CompletionRequest): Promise<Completions> {
 
 function verbsOf(command: Command): Completion[] {
   const help = command.createHelp();
-  return help.visibleCommands(command).map((verb) => ({
-    value: verb.name(),
-    about: help.subcommandDescription(verb),
-  }));
+  return help.visibleCommands(command).flatMap((verb) => {
+    const about = help.subcommandDescription(verb);
+    return [verb.name(), ...verb.aliases()].map((value) => ({ value, about }));
+  });
 }
 
 /** Returns the options of the verb and the global options. */
