@@ -88,7 +88,7 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     'A sticky unit had moved since the restored backup, but its pinned machine is still the old one.',
   'credential-kept':
     'After a restore, machines keep a newer value of a secret than the cluster has.',
-  'units-kept': `After a restore, machines keep units that the backup would stop or restart. These units have no failover. ${fix('units-are-kept-after-a-restore')}`,
+  'units-kept': `After a restore, machines keep units that the backup would stop or restart. These units have no failover. ${fix('units-are-unmanaged-after-a-restore')}`,
   'unit-failed': `A unit has failed, or systemd rejects its file. ${fix('a-unit-has-failed')}`,
   'unit-refused': 'muster cannot run a unit on the machine to which it is assigned.',
   'unit-flapping': 'A unit was restarted at least 5 times in 10 minutes.',

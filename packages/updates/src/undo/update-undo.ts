@@ -16,7 +16,7 @@ import sticky from './sticky.pl';
 import witness from './witness.pl';
 
 export interface UndoRefusal {
-  /** docs/reference/update-undo.md explains the codes. */
+  /** docs/reference/updates.md explains the codes. */
   readonly code:
     | 'unsupported-system'
     | 'separate-file-system'

@@ -113,7 +113,7 @@ test('after accept, units get their files from the backup, and no process is los
   await lab.sh(spare, 'musterctl start later');
   expect(await machines.pageOf(w1, 'later')).toContain('later');
   expect(await refusal(w1, 'musterctl leave --yes')).toContain('api.service');
-  await follow('Units are kept after a restore');
+  await follow('Units are unmanaged after a restore');
 });
 
 test('the former servers boot, neither lead nor start a unit, and come back by join [nightly]', async () => {
