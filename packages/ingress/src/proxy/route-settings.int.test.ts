@@ -1,11 +1,14 @@
 // needs: haproxy
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { Agent } from 'node:http';
-import type { IncomingMessage, RequestOptions } from 'node:http';
+import type { IncomingMessage, RequestOptions, ServerResponse } from 'node:http';
 import * as http2 from 'node:http2';
 import { connect } from 'node:net';
 import type { AddressInfo } from 'node:net';
-import { text } from 'node:stream/consumers';
+import { join } from 'node:path';
+import { buffer, text } from 'node:stream/consumers';
+import { gunzipSync } from 'node:zlib';
 import { surgeNameOf } from '@muster/core';
 import { IngressMachine, haproxies } from '../testing/ingress-machine.ts';
 import type { ProxyRecords } from '../testing/proxy-records.ts';
@@ -28,6 +31,17 @@ async function respond(url: string, options?: RequestOptions): Promise<IncomingM
     IncomingMessage,
   ];
   return response;
+}
+
+/** Starts the proxy with the directives that the guide shows below this heading. */
+async function startWithRecipe(heading: string): Promise<void> {
+  const guide = readFileSync(join(__dirname, '../../../../docs/guides/routes.md'), 'utf8');
+  const [, lines = ''] = /```text\n([^`]+)```/.exec(guide.split(`# ${heading}\n`)[1] ?? '') ?? [];
+  expect(lines).not.toBe('');
+  records.set('route-haproxy.a.test', lines);
+  await entry.start();
+  await entry.loaded();
+  expect(records.refused()).toEqual([]);
 }
 
 /** Sends a request after this PROXY header, and returns the status. */
@@ -299,6 +313,50 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     const answers = [];
     for (let i = 0; i < 40; i += 1) answers.push(await entry.ask(a));
     expect(Math.abs(answers.filter((each) => each === 'own').length - 20)).toBeLessThan(3);
+  });
+
+  test("the guide's compression shrinks a page, and holds no server-sent event back", async () => {
+    await startWithRecipe('Compress responses');
+    const page = '<p>Hello</p>\n'.repeat(5000);
+    let stream: ServerResponse | undefined;
+    first.server.removeAllListeners('request').on('request', (request, response) => {
+      if (request.url === '/events')
+        stream = response.setHeader('content-type', 'text/event-stream');
+      else response.setHeader('content-type', 'text/html; charset=utf-8').end(page);
+      stream?.write('data: 1\n\n');
+    });
+    const headers = { 'accept-encoding': 'gzip, br' };
+    for (const method of ['GET', 'POST']) {
+      const response = await respond(a, { method, headers });
+      expect(response.headers['content-encoding']).toBe('gzip');
+      const body = await buffer(response);
+      expect(body.length).toBeLessThan(page.length / 10);
+      expect(gunzipSync(body).toString()).toBe(page);
+    }
+    expect(await entry.ask(a)).toBe(page);
+
+    const events = await respond(`${a}events`, { headers });
+    try {
+      expect(events.headers['content-encoding']).toBeUndefined();
+      expect(String(await once(events, 'data'))).toBe('data: 1\n\n');
+      stream?.write('data: 2\n\n');
+      expect(String(await once(events, 'data'))).toBe('data: 2\n\n');
+    } finally {
+      events.destroy();
+    }
+  });
+
+  test("the guide's rate limit refuses one client, also behind a balancer, and no other", async () => {
+    entry.trustedProxies = { networks: [balancer], hasProxyProtocol: false };
+    await startWithRecipe('Limit the rate of requests');
+    const askAs = (client: string, method = 'GET') =>
+      entry.ask(a, { method, localAddress: balancer, headers: { 'x-forwarded-for': client } });
+    const burst = (size: number) =>
+      Promise.all(Array.from({ length: size }, (_, i) => askAs(stranger, i % 2 ? 'GET' : 'PUT')));
+    for (let i = 0; i < 5; i += 1) expect(await burst(20)).not.toContain(429);
+    expect(await burst(20)).toContain(429);
+    expect(await entry.ask(a, { localAddress: stranger })).toBe(429);
+    expect([await askAs(office), await askAs(office, 'PUT')]).toEqual(['first', 'first']);
   });
 
   test('a hanging application leaves connections to the others, and has its time limit', async () => {

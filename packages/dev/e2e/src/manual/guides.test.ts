@@ -19,7 +19,7 @@ test.each([
 });
 
 test.each([
-  ['files', ['hello/web@.service']],
+  ['../reference/files', ['hello/web@.service']],
   ['rolling-updates', ['hello/web@.service']],
   ['service-discovery', ['hello/web@.service']],
   ['https', ['hello/web@.service', 'shop/shop-web@.service']],
