@@ -318,12 +318,12 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
   test("the guide's compression shrinks a page, and holds no server-sent event back", async () => {
     await startWithRecipe('Compress responses');
     const page = '<p>Hello</p>\n'.repeat(5000);
-    let stream: ServerResponse | undefined;
+    const streams: ServerResponse[] = [];
     first.server.removeAllListeners('request').on('request', (request, response) => {
       if (request.url === '/events')
-        stream = response.setHeader('content-type', 'text/event-stream');
+        streams.push(response.setHeader('content-type', 'text/event-stream'));
       else response.setHeader('content-type', 'text/html; charset=utf-8').end(page);
-      stream?.write('data: 1\n\n');
+      streams[0]?.write('data: 1\n\n');
     });
     const headers = { 'accept-encoding': 'gzip, br' };
     for (const method of ['GET', 'POST']) {
@@ -339,7 +339,7 @@ describe.each(haproxies())('HAProxy of $system', ({ command }) => {
     try {
       expect(events.headers['content-encoding']).toBeUndefined();
       expect(String(await once(events, 'data'))).toBe('data: 1\n\n');
-      stream?.write('data: 2\n\n');
+      streams[0]?.write('data: 2\n\n');
       expect(String(await once(events, 'data'))).toBe('data: 2\n\n');
     } finally {
       events.destroy();
