@@ -11,7 +11,8 @@ import { Lab, testLabName, untilText } from '@muster/lab/lab';
 import { repository } from '@muster/lab/packages';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 
-// This file runs the commands and scripts of docs/guides/ci.md. Only their placeholders are replaced.
+// This file runs the scripts of units/ci, with the tokens that docs/guides/environments.md creates.
+// Only their placeholders are replaced.
 
 jest.setTimeout(900_000);
 
@@ -20,7 +21,7 @@ const test = sequenceIn(lab);
 /** Three copies of the template reserve nearly four CPUs. */
 const machines = [1, 2, 3];
 const proxy = `${repository}/units/proxy`;
-const guide = readFileSync(`${repository}/docs/guides/ci.md`, 'utf8');
+const guide = readFileSync(`${repository}/docs/guides/environments.md`, 'utf8');
 const newProject = `musterctl new node --project shop --host shop.example.com --with postgres \\
   --migrate 'psql "$DATABASE_URL" -v ON_ERROR_STOP=1 -f schema.sql'`;
 const tokens = { production: '', previews: '' };
@@ -80,9 +81,9 @@ beforeAll(async () => {
   await putFiles(lab, 1, { ...application, '/root/download': download });
   const checksum = await sh('sha256sum /root/download | cut -c-64');
   for (const name of ['login', 'deploy', 'preview', 'remove-preview']) {
-    const script = block(`# ci/${name}.sh`)
-      .replace('MUSTERCTL_URL', 'file:///root/download')
-      .replace('MUSTERCTL_SHA256', checksum)
+    const script = readFileSync(`${repository}/units/ci/${name}.sh`, 'utf8')
+      .replaceAll('MUSTERCTL_URL', 'file:///root/download')
+      .replaceAll('MUSTERCTL_SHA256', checksum)
       .replace('10.0.0.1,10.0.0.2,10.0.0.3', address);
     await putFiles(lab, 1, { [`/root/shop/ci/${name}.sh`]: script });
   }

@@ -3,7 +3,7 @@
 import { putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { SyncedCluster } from '@muster/lab/fixtures/synced-cluster';
 import { untilText, waitFor } from '@muster/lab/lab';
-import { secretsGuideBlock as block } from '../projects/secrets-guide.ts';
+import { ageExampleBlock as block, ageExampleFile } from '../projects/age-example.ts';
 
 jest.setTimeout(300_000);
 
@@ -157,7 +157,7 @@ test('a push changes a program and a config file on all machines [nightly]', asy
   await synced.untilAt(await synced.push('git rm -q units/everywhere.service'));
 });
 
-describe("the manual's recipe for secrets with age", () => {
+describe('the example for secrets with age', () => {
   const encrypt = (value: string): string => `PASSWORD=${value} && ${block('printf %s "$PASS')}`;
   const untilSeen = (value: string) => untilPrinted(synced.cluster.lab, 1, 'cat /run/value', value);
   const running = () => synced.cluster.running(['reader.service']);
@@ -169,9 +169,9 @@ describe("the manual's recipe for secrets with age", () => {
     const onFirst = '[X-Fleet]\nMachineMetadata=git=server\nMinReadySec=0\n';
     await lab.sh(1, `set -e; export HOME=/root; cd /srv/work\n${block('age-keygen')}`);
     await putFiles(lab, 1, {
-      '/srv/work/units/shop-secrets.service': block('# units/shop-secrets.service'),
+      '/srv/work/units/shop-secrets.service': ageExampleFile('shop-secrets.service'),
       '/srv/work/units/shop-secrets.service.d/test.conf': onFirst,
-      '/srv/work/units/secrets/set.sh': block('# units/secrets/set.sh'),
+      '/srv/work/units/secrets/set.sh': ageExampleFile('secrets/set.sh'),
       '/srv/work/units/reader.service': `[Unit]\nAfter=shop-secrets.service\n[Service]\nLoadCredential=shop-password\nExecStart=/bin/sh -c "cat %d/shop-password >/run/value; exec sleep infinity"\n${onFirst}`,
     });
     await synced.untilAt(await synced.push(encrypt('first')));

@@ -19,7 +19,7 @@ const session = readFileSync(sessionPath, 'utf8');
 const recordings = readRecordings(session);
 const isRecording = process.env['RECORD'] === '1';
 /** A block of code whose first line is a comment with its path. */
-const fileBlock = /^```\w+\n(# (units\/\S+)\n[\s\S]*?)^```$/gm;
+const fileBlock = /^```\w+\n((?:#|\/\/) (units\/\S+)\n[\s\S]*?)^```$/gm;
 /** The line that appears only if a rollout is slow. */
 const reminder = /^shop: \d+ of \d+ units are done.*\n/gm;
 /** With these, commits have the same hashes in each run. */
@@ -32,7 +32,7 @@ const outputs: string[] = [];
 
 beforeAll(async () => {
   cluster = await Cluster.up(3, { as: 'node', ...longLease });
-  await cluster.lab.sh(1, 'mkdir -p /root/shop/units');
+  await cluster.lab.sh(1, 'mkdir -p /root/shop/units/web');
   for (const [, text, name] of page.matchAll(fileBlock)) {
     const { stderr } = await cluster.lab.try(1, `cat >/root/shop/${name}`, text);
     if (stderr !== '') throw new Error(`${name} was not written: ${stderr}`);

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 import { installation } from '@muster/lab/fixtures/fresh-machines';
 import { putFiles, untilPrinted } from '@muster/lab/fixtures/podman-cluster';
 import { Lab } from '@muster/lab/lab';
-import { secretsGuideBlock as block } from './secrets-guide.ts';
+import { ageExampleBlock as block } from './age-example.ts';
 
 jest.setTimeout(300_000);
 

@@ -1,0 +1,9 @@
+# .gitlab-ci.yml includes this file.
+deploy:
+  image: buildpack-deps:trixie-scm
+  environment: production
+  resource_group: production
+  rules:
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+  script:
+    - sh ci/deploy.sh
