@@ -1,6 +1,6 @@
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { readFileSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { basename, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { pushImage, putFiles, registry, startRegistry } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, untilText } from '@muster/lab/lab';
@@ -19,10 +19,10 @@ const words = new Map<string, string>();
 
 /** Each recipe is in this guide, from the first heading with this word on. */
 const recipes = {
-  ci: { guide: 'ci', word: 'CI' },
+  ci: { guide: 'environments', word: 'CI' },
   compose: { guide: 'compose', word: 'Deploy' },
   provisioning: { guide: 'provisioning', word: 'cloud-init' },
-  sops: { guide: 'secrets', word: 'sops' },
+  sops: { guide: '../../units/sops/README', word: 'sops' },
   wireguard: { guide: 'provisioning', word: 'WireGuard' },
 };
 type Recipe = keyof typeof recipes;
@@ -32,7 +32,7 @@ function block(recipe: Recipe, start: string): string {
   const { guide, word } = recipes[recipe];
   const page = readFileSync(resolve(__dirname, `../../../../../docs/guides/${guide}.md`), 'utf8');
   const [text = ''] =
-    new RegExp(`^${recipe === 'ci' ? '#' : '##+'} .*${word}[^]*`, 'm').exec(page) ?? [];
+    new RegExp(`^${recipe === 'sops' ? '#' : '##+'} .*${word}[^]*`, 'm').exec(page) ?? [];
   const blocks = [...text.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, code = '']) => code);
   const found = blocks.find((code) => code.startsWith(start));
   if (found === undefined) throw new Error(`no block of the ${recipe} recipe begins with ${start}`);
@@ -42,6 +42,13 @@ function block(recipe: Recipe, start: string): string {
 function copyFiles(recipe: Recipe, paths: readonly string[], machine = 1): Promise<void> {
   const files = paths.map((path) => [resolve('/srv', path), block(recipe, `# ${path}\n`)]);
   return putFiles(lab, machine, Object.fromEntries(files));
+}
+
+/** Copies a file below units/ into a folder below /srv, and fills in its placeholders. */
+function copyExample(path: string, folder: string): Promise<void> {
+  const text = readFileSync(resolve(__dirname, '../../../../../units', path), 'utf8');
+  const filled = text.replace(/\w+/g, (word) => words.get(word) ?? word);
+  return putFiles(lab, 1, { [resolve('/srv', folder, basename(path))]: filled });
 }
 
 /** Runs commands on the first machine, which also plays the user's own computer. */
@@ -149,7 +156,7 @@ test('sops sets a credential, and only a new value restarts its unit', async () 
   const unit = '[Service]\nLoadCredential=shop-password\nExecStart=sleep infinity\n';
   const { id } = await lab.machine(1);
   await putFiles(lab, 1, { '/srv/user.service': `${unit}[X-Fleet]\nMachineID=${id}\n` });
-  await copyFiles('sops', ['set-secrets.sh']);
+  await copyExample('sops/set-secrets.sh', '.');
   const state = (): Promise<string> =>
     work('systemctl show -P MainPID user; cat /run/credstore/shop-password');
   await work(`${block('sops', 'export')}${block('sops', 'printf')}sh set-secrets.sh`);
@@ -188,16 +195,18 @@ test('the containers of the Compose file find each other, and have a name in the
 });
 
 test('the files for GitHub and GitLab are valid', async () => {
-  await copyFiles('ci', ['.github/workflows/deploy.yml', '.gitlab-ci.yml']);
-  await copyFiles('ci', ['.github/workflows/preview.yml', 'ci/preview.yml']);
+  for (const job of ['deploy', 'preview']) {
+    await copyExample(`ci/github-${job}.yml`, '.github/workflows');
+    await copyExample(`ci/gitlab-${job}.yml`, 'ci');
+  }
   expect(await work('actionlint .github/workflows/*.yml')).toBe('');
-  await work('check-jsonschema --builtin-schema vendor.gitlab-ci .gitlab-ci.yml ci/preview.yml');
+  await work('check-jsonschema --builtin-schema vendor.gitlab-ci ci/gitlab-*.yml');
 });
 
 test('the script for CI deploys as a deployer, and fails if the deploy does', async () => {
   const token = tokenIn(await work(block('ci', 'musterctl limits')));
   await offer('MUSTERCTL', '/usr/bin/musterctl');
-  await copyFiles('ci', ['ci/login.sh', 'ci/deploy.sh']);
+  for (const name of ['login', 'deploy']) await copyExample(`ci/${name}.sh`, 'ci');
   await work('useradd -m runner');
   const deploy = async (lines: string): Promise<string> => {
     await putFiles(lab, 1, {
