@@ -2,6 +2,7 @@
 // lab: 240 s
 // needs: root:ha
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
+import { readFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Cluster } from '@muster/lab/cluster';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
@@ -11,6 +12,7 @@ import { sequenceIn } from '@muster/lab/testing/sequence';
 jest.setTimeout(600_000);
 
 const proxy = resolve(__dirname, '../../../../../units/proxy');
+const guide = resolve(__dirname, '../../../../../docs/guides/database.md');
 const lab = new Lab(testLabName('dbt'));
 const test = sequenceIn(lab);
 
@@ -93,6 +95,26 @@ test('a destroyed project returns to its data and its URL', async () => {
   await sh('musterctl destroy --yes --project shop; musterctl apply --yes units');
   expect(await page()).toBe('1\n2');
   expect((await urlOf('shop-web')).href).toBe(url.href);
+});
+
+test("the guide's recipe changes the password, and the application logs in with it", async () => {
+  const [, recipe = 'false'] =
+    /^## Change the password\n.*?^```sh\n(.*?)^```/ms.exec(readFileSync(guide, 'utf8')) ?? [];
+  const old = url;
+  const query = (login: URL) => sh(`psql ${login.href} -Atc 'TABLE runs'`);
+  // Only a web server that has logged in after the change can show this row.
+  await script(`psql -c 'INSERT INTO runs VALUES (3)'`);
+  expect(await query(old)).toBe('1\n2\n3');
+
+  await sh(recipe);
+
+  await expect(query(old)).rejects.toThrow('password authentication failed');
+  await untilText(page, '1\n2\n3');
+  await untilText(() => sh('systemctl is-active shop-web@1 shop-web@2'), 'active\nactive');
+  url = await urlOf('shop-web');
+  expect(await query(url)).toBe('1\n2\n3');
+  expect(await sh('musterctl run shop-worker -- printenv DB_PASSWORD')).toBe(url.password);
+  await script(`psql -c 'DELETE FROM runs WHERE n = 3'`);
 });
 
 test('a restore brings the data back, and keeps a newer password', async () => {
