@@ -48,7 +48,7 @@ export const findOldDatabases: ProblemFinder = ({ snapshot }) =>
         why: `The system of ${id} has moved on to PostgreSQL ${current}. A new machine would lack the version that these data need.`,
         remedy: loadsDump
           ? `With postgresql-${current} installed there, stop the units that use the database. Then run this, and start them again:\nmusterctl data backup ${unit} && musterctl data restore ${unit}`
-          : `Dump its databases, and load them into PostgreSQL ${current}. For replicated PostgreSQL, see ${manualPage('docs/reference/postgresql.md')}.`,
+          : `Dump its databases, and load them into PostgreSQL ${current}. For replicated PostgreSQL, see ${manualPage('docs/guides/postgresql.md')}.`,
         units: [unit],
         machines: [id],
       };

@@ -27,7 +27,7 @@ import type { RestoreTargetMachine } from './stage-snapshot.ts';
 /** The clock skew that is tolerated between this machine and the one that saved the backup. */
 const skewMs = 60_000;
 
-const ownEtcdProblem = `this machine belongs to a cluster whose etcd you operate: restore that etcd, and run "musterctl accept" (see ${manualPage('docs/guides/backup.md')})`;
+const ownEtcdProblem = `this machine belongs to a cluster whose etcd you operate: restore that etcd, and run "musterctl accept" (see ${manualPage('docs/reference/backups.md')})`;
 
 /**
  * Checks that this machine can become the server, and chooses its address.

@@ -101,7 +101,7 @@ export async function stageSnapshot(
     const { servers, isLarge = false } = await admin.roster.read();
     if (saved === null || servers.length === 0) {
       throw new SetupError(
-        `this data has no cluster below ${prefix} whose servers run etcd: set etcd.prefix if it had another prefix, and for an etcd that you operate see ${manualPage('docs/guides/backup.md')}`,
+        `this data has no cluster below ${prefix} whose servers run etcd: set etcd.prefix if it had another prefix, and for an etcd that you operate see ${manualPage('docs/reference/backups.md')}`,
       );
     }
     const revisions = { firstRevision: revision + 1, formerRevision: former };

@@ -30,7 +30,7 @@ export function createPostgresFolder(): string[] {
     `  musterctl apply ${folder}`,
     `  ${folder}/set-url PROJECT    # gives an application its DATABASE_URL`,
     '',
-    `For backups and a restore to any minute, see ${manualPage('docs/guides/postgresql-archive.md')}`,
+    `For backups and a restore to any minute, see ${manualPage('docs/guides/postgresql.md')}`,
   ];
 }
 
