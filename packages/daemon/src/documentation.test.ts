@@ -15,7 +15,7 @@ const read = (path: string): string => readFileSync(join(__dirname, '../../..', 
 
 test.each([
   ['reference/generated/configuration.md', 4],
-  ['guides/external-etcd.md', 9],
+  ['reference/installation.md', 9],
 ])('the example file in docs/%s is valid', (name, count) => {
   const [, example = ''] = /```yaml\n([\s\S]*?)```/.exec(read(`docs/${name}`)) ?? [];
   const { settings, problems } = readYamlSettings('example', example);

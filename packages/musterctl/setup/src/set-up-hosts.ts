@@ -361,7 +361,7 @@ export function warn({ terminal }: CommandContext, warnings: readonly string[]):
 }
 
 function closingLines({ hosts, first }: Setup, { isReachable, isEncrypted }: Outcome): string[] {
-  const clearText = `Traffic between machines is not encrypted without --encryption: see ${manualPage('docs/guides/encryption.md')}`;
+  const clearText = `Traffic between machines is not encrypted without --encryption: see ${manualPage('docs/guides/networking.md')}`;
   const doubt = 'but visitors may not get through: see the warnings above.';
   if (first.step === 'init')
     return [

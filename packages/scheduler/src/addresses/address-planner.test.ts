@@ -163,7 +163,7 @@ test('a new IP address is written, and again if that fails', () => {
   for (let i = 0; i < 2; i += 1) expect(named.changes()).toEqual([{ unit: db, put, remove: [] }]);
 });
 
-/** The rules of docs/guides/service-discovery.md, from assignments and states alone. */
+/** The rules of docs/guides/networking.md, from assignments and states alone. */
 function modelOf({ units, assignments, states }: PlannedCluster, label: string) {
   const names = [...units.keys()].filter((name) => name.startsWith(label));
   const copies = (name: string, role: string): string[] =>

@@ -21,9 +21,9 @@ const words = new Map<string, string>();
 const recipes = {
   ci: { guide: 'environments', word: 'CI' },
   compose: { guide: 'compose', word: 'Deploy' },
-  provisioning: { guide: 'provisioning', word: 'cloud-init' },
+  provisioning: { guide: '../start/install', word: 'cloud-init' },
   sops: { guide: '../../units/sops/README', word: 'sops' },
-  wireguard: { guide: 'provisioning', word: 'WireGuard' },
+  wireguard: { guide: '../start/install', word: 'WireGuard' },
 };
 type Recipe = keyof typeof recipes;
 

@@ -36,7 +36,7 @@ const outputs: string[] = [];
 beforeAll(async () => {
   cluster = await Cluster.up(3, { as: 'node', ...longLease });
   await allowSsh(cluster);
-  // The program as docs/guides/external-etcd.md installs it by hand, not the lab's wrapper script.
+  // The program as docs/reference/installation.md installs it by hand, not the lab's wrapper script.
   await cluster.lab.sh(1, 'ln -sf /opt/muster/musterctl.cjs /usr/local/bin/musterctl');
   const folders = {
     'units/hello': ['web@.service', 'web/server.mjs'],

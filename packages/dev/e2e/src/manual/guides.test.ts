@@ -9,7 +9,7 @@ const commandsOf = (file: string): string[][] =>
 
 test.each([
   ['projects', 'git-session'],
-  ['service-discovery', 'cli-session'],
+  ['networking', 'cli-session'],
 ])('the guide %s quotes %s, which the lab runs', (guide, session) => {
   const shown = commandsOf(`docs/guides/${guide}.md`);
   expect(shown).not.toEqual([]);
@@ -21,7 +21,7 @@ test.each([
 test.each([
   ['../reference/files', ['hello/web@.service']],
   ['rolling-updates', ['hello/web@.service']],
-  ['service-discovery', ['hello/web@.service']],
+  ['networking', ['hello/web@.service']],
   ['https', ['hello/web@.service', 'shop/shop-web@.service']],
   ['storage', ['shop/shop-db.service']],
   ['jobs', ['shop/shop-dump.timer']],
