@@ -37,7 +37,7 @@ export { groupBy } from './runtime/group-by.ts';
 export { Listeners } from './runtime/listeners.ts';
 export { warnOnce } from './runtime/log.ts';
 export type { ClockAndLog, Log } from './runtime/log.ts';
-export { manualPage } from './runtime/manual.ts';
+export { manualPage, manualTopic } from './runtime/manual.ts';
 export { ReconcileLoop } from './runtime/reconcile-loop.ts';
 export { Semaphore } from './runtime/semaphore.ts';
 export { abortable, linkSignals, untilAborted } from './runtime/signals.ts';

@@ -39,7 +39,7 @@ export const clusterOperations = defineOperations({
       handle: async (exchange, context) => {
         const patch = await readValidJson(exchange, schedulerPolicyPatch);
         if (patch.etcd === 'large' && context.servers?.isManaged !== true) {
-          const message = `"musterctl init" has not set up the etcd of this cluster, so tune it yourself: ${manualPage('docs/reference/performance.md')}`;
+          const message = `"musterctl init" has not set up the etcd of this cluster, so tune it yourself: ${manualPage('docs/reference/performance.md', { withPath: true })}`;
           throw new RequestError('own-etcd', message);
         }
         return writeSchedulerPolicy(writeContextOf(exchange, context), patch);

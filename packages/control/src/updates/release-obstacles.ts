@@ -48,7 +48,7 @@ export async function assertProjectsSurviveUpgrade(
       for (const user of users) broken.add(user);
   }
   if (broken.size === 0) return;
-  const message = `the next release has another Python, which would break the virtual environment of ${shortList([...broken].sort())}. Ship Python with it first, or add --force. See "A new release of the system" in ${manualPage('docs/reference/builds.md')}`;
+  const message = `the next release has another Python, which would break the virtual environment of ${shortList([...broken].sort())}. Ship Python with it first, or add --force. See "A new release of the system" in ${manualPage('docs/reference/builds.md', { withPath: true })}`;
   throw new RequestError('refused', message);
 }
 

@@ -1,7 +1,14 @@
+/** Returns the name of a page for `musterctl help`, such as `guides/git` for docs/guides/git.md. */
+export function manualTopic(page: string): string {
+  return page.replace(/^docs\/|generated\/|\.md$/g, '').toLowerCase();
+}
+
 /**
- * Says where a page of the manual is, for messages. The text is the same however muster was
- * installed, because a message of musterd is often read on another computer.
+ * Returns the command that shows a page of the manual, for messages.
+ * @param withPath - adds the page's file. A message of musterd needs that, because it may be read
+ *   with an older musterctl, which lacks the page.
  */
-export function manualPage(page: `docs/${string}.md`): string {
-  return `${page} in /usr/share/doc/muster, or in muster's npm package or source`;
+export function manualPage(page: `docs/${string}.md`, { withPath = false } = {}): string {
+  const command = `"musterctl help ${manualTopic(page)}"`;
+  return withPath ? `${command}, or /usr/share/doc/muster/${page} on a machine` : command;
 }

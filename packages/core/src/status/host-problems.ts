@@ -30,7 +30,7 @@ export const findOtherRebooters: ProblemFinder = ({ snapshot }) => {
       subject: name,
       title: `${name} reboots ${shortList(machines)} without asking muster`,
       why: "It drains no machine, and may take several down at once, or etcd's majority.",
-      remedy: `${remedy}\nTo keep getting updates, see "OS updates" in ${manualPage('docs/guides/maintenance.md')}.`,
+      remedy: `${remedy}\nTo keep getting updates, see "OS updates" in ${manualPage('docs/guides/maintenance.md', { withPath: true })}.`,
       machines,
     };
   });
@@ -48,7 +48,7 @@ export const findOldDatabases: ProblemFinder = ({ snapshot }) =>
         why: `The system of ${id} has moved on to PostgreSQL ${current}. A new machine would lack the version that these data need.`,
         remedy: loadsDump
           ? `With postgresql-${current} installed there, stop the units that use the database. Then run this, and start them again:\nmusterctl data backup ${unit} && musterctl data restore ${unit}`
-          : `Dump its databases, and load them into PostgreSQL ${current}. For replicated PostgreSQL, see ${manualPage('docs/guides/postgresql.md')}.`,
+          : `Dump its databases, and load them into PostgreSQL ${current}. For replicated PostgreSQL, see ${manualPage('docs/guides/postgresql.md', { withPath: true })}.`,
         units: [unit],
         machines: [id],
       };

@@ -34,7 +34,7 @@ fetch_backup() {
   install -d -m 0700 /var/lib/muster "$restore_directory"
   umask 077
   if ! read_storage 3h dump --path /cluster.backup latest cluster.backup >"$backup_file"; then
-    echo 'cannot read the latest backup: for an earlier one, see docs/guides/disaster-recovery.md'
+    echo 'cannot read the latest backup: for an earlier one, see "musterctl help guides/disaster-recovery"'
     return 1
   fi
   musterctl restore --dry-run -o json "$backup_file" "$@" >"$contents_file.new"

@@ -44,7 +44,7 @@ export function translateEtcdError(error: unknown, endpoints: string, doing: str
   }
   if (text.includes('database space exceeded')) {
     return new StoreFullError(
-      `etcd at ${endpoints} is full and takes nothing but deletes; the servers of a cluster made by init free it, and otherwise: etcdctl compact, defrag, alarm disarm (see "etcd is full" in ${manualPage('docs/guides/troubleshooting.md')})`,
+      `etcd at ${endpoints} is full and takes nothing but deletes; the servers of a cluster made by init free it, and otherwise: etcdctl compact, defrag, alarm disarm (see "etcd is full" in ${manualPage('docs/guides/troubleshooting.md', { withPath: true })})`,
       cause,
     );
   }

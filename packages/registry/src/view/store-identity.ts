@@ -350,7 +350,9 @@ export class StoreIdentityCheck {
     // Keep the original reason for distrust, which is more specific.
     if (before !== null && problem === foundBefore) return;
     const remedy =
-      problem === this.#objection ? `see ${manualPage('docs/guides/backup.md')}` : acceptRemedy;
+      problem === this.#objection
+        ? `see ${manualPage('docs/guides/backup.md', { withPath: true })}`
+        : acceptRemedy;
     const message = `the store is not trusted: ${problem}; ${remedy}`;
     if (problem === null) this.#distrust = null;
     else if (before?.message !== message) {

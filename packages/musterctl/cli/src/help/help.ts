@@ -1,5 +1,4 @@
 import type { Command } from 'commander';
-import { manualPage } from '@muster/core';
 import type { ProgramName } from '@muster/cli-base/args/program-name';
 import { authVerbsHelp, namesAndSecretsHelp } from './access-help.ts';
 import { machineHelp, setupHelp } from './machine-help.ts';
@@ -97,7 +96,7 @@ export function addProgramHelp(program: Command, programName: ProgramName, isAll
     return;
   }
   program.addHelpText('after', exitStatusHelp[programName]);
-  program.addHelpText('after', `\nManual:\n  ${manualPage('docs/README.md')}`);
+  program.addHelpText('after', `\nManual:\n  "${programName} help topics" lists its pages.`);
 }
 
 /** Adds groups, details and examples to the help of all verbs below `command`. */

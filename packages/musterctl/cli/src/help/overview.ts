@@ -1,5 +1,3 @@
-import { manualPage } from '@muster/core';
-
 /** The text of `musterctl --help`. It has to fit on a screen of 24 lines and 80 columns. */
 export const overviewHelp = `Usage: musterctl [options] VERB …
 
@@ -22,6 +20,6 @@ Machines:
   drain MACHINE      move its units away; see also uncordon and reboot
   updates            show or set up rolling OS updates
 
-"help VERB" has options and examples, and "help --all" lists all verbs. Manual:
-  ${manualPage('docs/README.md')}
+"help VERB" has options and examples, and "help --all" lists all verbs.
+Manual: "musterctl help topics" lists its pages. "help Route=" shows an option.
 `;

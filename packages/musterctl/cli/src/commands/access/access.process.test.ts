@@ -177,7 +177,7 @@ test('a login with dead addresses gives up, and gets a new one without a token [
   writeFileSync(`${cli.dir}/${servers}`, dead);
   const ended = await run('--cluster m1 list-units').finally(() => silent.close());
   expect(ended).toEqual(failure(3, 'no connection within 10 s; if the cluster has a new address'));
-  expect(ended.err).toContain('docs/guides/troubleshooting.md');
+  expect(ended.err).toContain('musterctl help guides/troubleshooting');
   expect(await run(`login ${other.first.url} --name m1`)).toEqual(
     failure(1, 'does not belong to the cluster of the login m1'),
   );
