@@ -14,6 +14,7 @@ import { createCodeCache, openCodeCache, uncachedMark } from './code-cache.mjs';
 const slowCode = [
   /cli\/src\/(?:backups|data-\w+|runs|servers|updates|web)\//,
   /cli\/src\/commands\/(?:access|machines|projects|servers)\/(?!list-)/,
+  /cli\/src\/help\/show-topic/,
   /setup\/src\//,
   /deploy\/src\/(?:sync\/|projects\/(?:apply|plan|wait)-)/,
   /artifacts\/src\/(?:compose|environments|file-changes)\//,

@@ -9,7 +9,10 @@ const manual = '/usr/share/doc/muster';
 const pages = {
   'musterctl.1': ['docs/reference/generated/musterctl.md', 'control a muster cluster'],
   'musterd.8': ['docs/reference/generated/musterd.md', 'run the units of a muster cluster'],
-  'muster.unit.5': ['docs/reference/unit-options.md', 'options of unit files in a muster cluster'],
+  'muster.unit.5': [
+    'docs/reference/generated/unit-options.md',
+    'options of unit files in a muster cluster',
+  ],
 };
 const [file, version] = process.argv.slice(2);
 const [source, summary] = pages[file];
@@ -26,13 +29,8 @@ function adapt(text) {
     );
 }
 
-// The manual has the unit options on two pages.
-const continuation =
-  section === '5'
-    ? readFileSync('docs/reference/ingress-options.md', 'utf8').replace(/^[^]*?(?=\n## )/, '')
-    : '';
 // Every second part is a code block.
-const parts = (readFileSync(source, 'utf8') + continuation)
+const parts = readFileSync(source, 'utf8')
   .replace(/^[^]*?^# .*/m, '')
   .split(/^( *```[^]*?^ *```)$/m)
   .map((part, index) => (index % 2 === 0 ? adapt(part) : part));

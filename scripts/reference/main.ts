@@ -1,15 +1,20 @@
 // Writes the generated part of the manual. With --check, it only compares it with the files.
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { commandPages } from './command-pages.ts';
+import { sandboxOptionsPage } from './sandbox-options-page.ts';
 import { serverPages } from './server-pages.ts';
+import { unitOptionsPage } from './unit-options-page.ts';
 
 const folder = 'docs/reference/generated';
 const notice = '<!-- `npm run docs` generates this page from the code. Do not edit it. -->\n\n';
 
 async function main(): Promise<void> {
-  const pages = Object.entries({ ...(await commandPages()), ...(await serverPages()) }).map(
-    ([name, text]) => ({ name, path: `${folder}/${name}`, text: notice + text }),
-  );
+  const pages = Object.entries({
+    ...(await commandPages()),
+    ...(await serverPages()),
+    'unit-options.md': unitOptionsPage(),
+    'sandbox-options.md': sandboxOptionsPage(),
+  }).map(([name, text]) => ({ name, path: `${folder}/${name}`, text: notice + text }));
   mkdirSync(folder, { recursive: true });
   if (!process.argv.includes('--check')) {
     for (const { path, text } of pages) writeFileSync(path, text);

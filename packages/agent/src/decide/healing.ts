@@ -13,7 +13,7 @@ const transientEnds: ReadonlySet<string> = new Set(['dependency', 'timeout', 'ca
  * `Restart=always`, unless systemd leaves them down on purpose.
  *
  * systemd does not say why a unit is inactive. This class therefore remembers which jobs have
- * ended, and which other units were active at the same time. docs/reference/unit-options.md lists
+ * ended, and which other units were active at the same time. "musterctl help unit-options" lists
  * the exceptions.
  */
 export class AgentRestartPolicy {

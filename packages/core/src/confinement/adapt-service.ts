@@ -2,7 +2,7 @@ import type { UnitOption } from '../unit-file/parser.ts';
 import { isProjectOwnedName } from './ownership.ts';
 
 /** A service gets these if it has no line of that name, so that one file works with and without limits. */
-const defaultAmounts = { MemoryMax: '512M', CPUQuota: '25%' };
+export const defaultAmounts = { MemoryMax: '512M', CPUQuota: '25%' };
 
 export function missingDefaultAmounts(options: readonly UnitOption[]): UnitOption[] {
   return Object.entries(defaultAmounts)

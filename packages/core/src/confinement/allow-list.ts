@@ -67,13 +67,21 @@ export function allowListContextOf(
 export type AllowListContext = ReturnType<typeof allowListContextOf>;
 
 /** Validates a non-empty value without line breaks. Returns the violation, or null if it passes. */
-type Rule = (value: string, context: AllowListContext) => ConfinementViolation | null;
+export interface Rule {
+  (value: string, context: AllowListContext): ConfinementViolation | null;
+  /** The values that pass, for the manual. Other rules are described in scripts/reference. */
+  readonly allows?: 'any' | readonly string[] | { readonly least: number; readonly most: number };
+}
 
-const any: Rule = () => null;
+function allowing(allows: NonNullable<Rule['allows']>, rule: Rule): Rule {
+  return Object.assign(rule, { allows });
+}
+
+const any = allowing('any', () => null);
 
 function oneOf(...values: readonly string[]): Rule {
   const phrase = `is not allowed in a confined project: write one of ${values.join(', ')}`;
-  return (value) => (values.includes(value) ? null : ['confined-value', phrase]);
+  return allowing(values, (value) => (values.includes(value) ? null : ['confined-value', phrase]));
 }
 
 const noReservation: Rule = (value) =>
@@ -214,18 +222,21 @@ function amount(passes: (value: string) => boolean, what: string): Rule {
 /** Allows a number that can only put the unit behind others. */
 function upTo(most: number): Rule {
   const phrase = `is not allowed in a confined project: write a number from 0 to ${most}`;
-  return (value) =>
-    value === '0' || isPositiveIntegerUpTo(value, most) ? null : ['confined-value', phrase];
+  return allowing({ least: 0, most }, (value) =>
+    value === '0' || isPositiveIntegerUpTo(value, most) ? null : ['confined-value', phrase],
+  );
 }
 
 const memory = amount((v) => parseStrictBytes(v) !== null, 'a size from 1M up, such as 512M');
 const cpu = amount((v) => parseStrictMilliCpus(v) !== null, 'a whole percentage, such as 50%');
-const tasks = amount((v) => isPositiveIntegerUpTo(v, 4096), 'a number from 1 to 4096');
+export const maxTasks = 4096;
+export const maxOpenFiles = 65_536;
+const tasks = amount((v) => isPositiveIntegerUpTo(v, maxTasks), `a number from 1 to ${maxTasks}`);
 const openFiles = amount((value) => {
   const [soft = '', hard = soft, ...rest] = value.split(':');
   if (rest.length > 0) return false;
-  return isPositiveIntegerUpTo(hard, 65_536) && isPositiveIntegerUpTo(soft, Number(hard));
-}, 'a number from 1 to 65536, or SOFT:HARD');
+  return isPositiveIntegerUpTo(hard, maxOpenFiles) && isPositiveIntegerUpTo(soft, Number(hard));
+}, `a number from 1 to ${maxOpenFiles}, or SOFT:HARD`);
 
 /** Only local addresses pass, as health probes run outside the sandbox and could reach any host. */
 const localPort = /^(?:(?:0\.0\.0\.0|127\.0\.0\.1|\[::1?\]):)?[1-9]\d*(?:-\d+)?(?:\/(?:tcp|udp))?$/;

@@ -4,7 +4,6 @@ import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { readResources } from '../options/resources.ts';
 import { escapes } from '../testing/escapes.ts';
 import { parseUnitFile } from '../unit-file/parser.ts';
-import { confinementAllowList } from './allow-list.ts';
 import { quotaUsageOf } from './amounts.ts';
 import { verifyConfinedText, confineUnit } from './confine-unit.ts';
 import { laterConfinedLine } from './later-lines.ts';
@@ -210,19 +209,8 @@ test('a unit counts with its last amounts, and a template counts nothing', () =>
   });
 });
 
-test('the manual has the allowed options, the sandbox and the codes', () => {
+test('the manual has the sandbox and the codes', () => {
   const page = readFileSync(join(__dirname, '../../../../docs/reference/sandbox.md'), 'utf8');
-  const listed = [...page.matchAll(/^### `\[(.+)\]`([^#]+)/gm)].map(([, section, body = '']) => [
-    section,
-    body
-      .match(/^- [^:]+/gm)
-      ?.join('')
-      .match(/\w+/g)
-      ?.sort(),
-  ]);
-  expect(listed).toEqual(
-    [...confinementAllowList].map(([section, rules]) => [section, [...rules.keys()].sort()]),
-  );
   const text = confined(web, `${service}StateDirectory=shop-db\n`);
   expect(page).toContain(`ini\n${text.slice(text.indexOf('User='))}\`\`\``);
   expect(page.match(/(?<=^\| `)confined-\w+/gm)).toEqual(confinementErrorCodes);

@@ -27,7 +27,7 @@ interface ParsedFileSources {
   readonly problems: readonly string[];
 }
 
-const maxSources = 32;
+export const maxSources = 32;
 
 /** systemd's names for the architectures on which Node runs. */
 const architectures = [

@@ -12,7 +12,7 @@ export interface DiskImage {
 }
 
 const mebibyte = 1024 ** 2;
-const sizes = { least: 32 * mebibyte, most: 15 * 1024 ** 4 };
+export const diskMaxRange = { least: 32 * mebibyte, most: 15 * 1024 ** 4 };
 
 /** Whether a path is safe in scripts and in restic's patterns, and is not muster's own state. */
 export function isPlainDataPath(path: string): boolean {
@@ -22,7 +22,9 @@ export function isPlainDataPath(path: string): boolean {
 /** Returns `DiskMax=` in bytes, rounded down to whole MiB, or null if it is missing or invalid. */
 export function diskMaxBytes(file: UnitFile): number | null {
   const bytes = parseBytes(lastFleetLine(file, 'DiskMax') ?? '') ?? 0;
-  return bytes < sizes.least || bytes > sizes.most ? null : bytes - (bytes % mebibyte);
+  return bytes < diskMaxRange.least || bytes > diskMaxRange.most
+    ? null
+    : bytes - (bytes % mebibyte);
 }
 
 /** Returns null if the unit has no valid `DiskMax=`. */

@@ -106,7 +106,7 @@ function isEmpty({ prefer, avoid, avoidUnits, spread }: Preferences): boolean {
 }
 
 /** The lists are limited, because the scheduler matches each pattern against many unit names. */
-const maxPatterns = 16;
+export const maxPatterns = 16;
 
 function tooManyPatterns(lists: Readonly<Record<string, readonly string[]>>): string[] {
   return Object.entries(lists)

@@ -220,7 +220,7 @@ export function parseRequirements(file: UnitFile, name: string): ParsedRequireme
   };
 }
 
-const fleetOptions = [
+export const fleetOptions = [
   'MachineID',
   'MachineOf',
   'MachineMetadata',
@@ -297,7 +297,7 @@ function contradictions(required: Requirements): string[] {
 }
 
 /** The lists are limited, because the scheduler compares them with the units of each machine. */
-const maxNames = 256;
+export const maxNames = 256;
 
 function tooManyNames({ machineOf, conflicts, replaces }: Requirements): string[] {
   const lists = { MachineOf: machineOf, Conflicts: conflicts, Replaces: replaces };

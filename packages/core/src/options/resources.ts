@@ -84,7 +84,7 @@ const limits: readonly {
  */
 const typesWithProcesses: readonly string[] = ['service', 'socket', 'mount', 'swap'];
 
-const maxPorts = 256;
+export const maxPorts = 256;
 
 /** Reads the resources of the unit `name` from `[X-Fleet]` and from its systemd limits. */
 export function readResources(file: UnitFile, name: string): ParsedResources {

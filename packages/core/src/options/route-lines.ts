@@ -15,7 +15,7 @@ export interface RouteParseContext {
 }
 
 /** Routes are limited, because the address record of each copy repeats all of them. */
-const maxRoutes = 100;
+export const maxRoutes = 100;
 
 /** A stand-in instance for validating templates. It has a dot, so `%i` can be a whole host. */
 const anyInstance = 'i0.i0';

@@ -15,7 +15,7 @@ import type { ProgramName } from '@muster/cli-base/args/program-name';
 import { createCommandContext } from '@muster/cli-base/connection/create-context';
 import { openTerminal } from '@muster/cli-base/output/terminal';
 import type { Terminal } from '@muster/cli-base/output/terminal';
-import { defineProgram } from './program.ts';
+import { defineProgram, wordAfterHelp } from './program.ts';
 
 /** These verbs change nothing, and may print without end. */
 const streamingVerbs = ['journal', 'events', 'top', 'list-units', 'fd-forward'];
@@ -38,6 +38,11 @@ async function main(): Promise<void> {
   const context = createCommandContext(program, { terminal, environment, programName });
   try {
     await defineProgram(program, context, process.argv.slice(2));
+    const topic = wordAfterHelp(program, process.argv.slice(2));
+    if (topic !== null) {
+      const { showManualFor } = await import('./help/help-request.ts');
+      if (await showManualFor(program, context, topic)) return;
+    }
     const words = normalizeArguments(program, process.argv.slice(2), programName);
     if (words.length === 0) program.outputHelp();
     else await program.parseAsync(words, { from: 'user' });

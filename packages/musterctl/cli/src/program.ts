@@ -19,7 +19,9 @@ export async function defineProgram(
   argv: readonly string[] = [],
 ): Promise<Command> {
   const { programName } = context;
-  const helpVerb = new Command('help').argument('[verb]').description('show the help of a verb');
+  const helpVerb = new Command('help')
+    .argument('[topic]')
+    .description('show the help of a verb, a page of the manual or a unit option');
   program
     .name(programName)
     .usage('[options] VERB …')
@@ -75,14 +77,25 @@ export async function defineProgram(
 }
 
 /** Returns the verb if it is written in full, and only global options stand before it. */
-function namedVerb({ options }: Command, argv: readonly string[]): string | null {
-  for (let at = 0; at < argv.length; at += 1) {
-    const typed = argv[at] ?? '';
-    const word = verbSynonyms.get(typed)?.[0] ?? typed;
-    if (Object.hasOwn(verbs, word)) return word.startsWith('_') ? null : word;
+function namedVerb(program: Command, argv: readonly string[]): string | null {
+  const [typed = ''] = afterGlobalOptions(program, argv);
+  const word = verbSynonyms.get(typed)?.[0] ?? typed;
+  return Object.hasOwn(verbs, word) && !word.startsWith('_') ? word : null;
+}
+
+/** Returns the word after `help`, or null if the command line is something else. */
+export function wordAfterHelp(program: Command, argv: readonly string[]): string | null {
+  const [verb, word = '-'] = afterGlobalOptions(program, argv);
+  return verb === 'help' && !word.startsWith('-') ? word : null;
+}
+
+function afterGlobalOptions({ options }: Command, argv: readonly string[]): readonly string[] {
+  let at = 0;
+  while (at < argv.length) {
+    const word = argv[at] ?? '';
     const option = options.find(({ long }) => long === word.split('=')[0]);
     if (option === undefined) break;
-    if (option.required && !word.includes('=')) at += 1;
+    at += option.required && !word.includes('=') ? 2 : 1;
   }
-  return null;
+  return argv.slice(at);
 }

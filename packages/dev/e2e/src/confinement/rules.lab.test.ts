@@ -23,10 +23,13 @@ const limits = {
   denyAddresses: ['link-local'],
 };
 const confine = (name: string, text: string) => confineUnit(name, text, limits, null).text;
-const manual = readFileSync(join(__dirname, '../../../../../docs/reference/sandbox.md'), 'utf8');
+const manual = readFileSync(
+  join(__dirname, '../../../../../docs/reference/generated/sandbox-options.md'),
+  'utf8',
+);
 
 function isInManual(header: string, option: string): boolean {
-  const [part = ''] = manual.split(`### \`${header}\``)[1]?.split('#') ?? [];
+  const [part = ''] = manual.split(`## \`${header}\``)[1]?.split('#') ?? [];
   return part.includes(`\`${option}\``);
 }
 

@@ -26,7 +26,12 @@ async function render(file: string): Promise<string> {
 describe.each([
   ['musterctl', 1, 'generated/musterctl', ['SYNOPSIS', 'GLOBAL OPTIONS', '   musterctl apply']],
   ['musterd', 8, 'generated/musterd', ['SYNOPSIS', 'OPTIONS', 'SIGNALS', 'FILES']],
-  ['muster.unit', 5, 'unit-options', ['SYNTAX', 'HEALTH CHECKS', '   Files=', '   Route=']],
+  [
+    'muster.unit',
+    5,
+    'generated/unit-options',
+    ['SYNTAX', 'HEALTH CHECKS', '   Files=', '   Route='],
+  ],
 ])('%s(%d)', (name, section, source, headings) => {
   const file = `share/man/man${section}/${name}.${section}.gz`;
 
@@ -62,10 +67,9 @@ describe.each([
 test('a man page keeps text that means something to roff', async () => {
   const prose = [".dot, 'quote', a_b_c, 2^3 and é…", "'tis C:\\new --flag"];
   const code = ['.dot \\', "  .indented 'a' `b` ~/é --flag", "'quote", '## comment [a](b)'];
-  mkdirSync(`${usr}/docs/reference`, { recursive: true });
-  writeFileSync(`${usr}/docs/reference/ingress-options.md`, '');
+  mkdirSync(`${usr}/docs/reference/generated`, { recursive: true });
   writeFileSync(
-    `${usr}/docs/reference/unit-options.md`,
+    `${usr}/docs/reference/generated/unit-options.md`,
     ['# Title', ...prose, ['```sh', ...code, '```\n'].join('\n')].join('\n\n'),
   );
   await sh(

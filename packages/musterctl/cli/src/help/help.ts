@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
+import { verbSynonyms } from '@muster/cli-base/args/habits';
 import type { ProgramName } from '@muster/cli-base/args/program-name';
 import { authVerbsHelp, namesAndSecretsHelp } from './access-help.ts';
 import { machineHelp, setupHelp } from './machine-help.ts';
 import { overviewHelp } from './overview.ts';
+import { builtInTitles, pagesAbout, topicLines } from './topics.ts';
 import { readOnlyVerbsHelp, projectHelp, unitChangeHelp } from './unit-help.ts';
 
 interface VerbHelp {
@@ -112,7 +114,7 @@ export function addHelp(command: Command, programName: ProgramName): void {
     addHelp(verb, programName);
     if (defaultSubcommands.has(path))
       command.addHelpText('after', () => `\nThe default command:\n${verb.helpInformation()}`);
-    verb.addHelpText('after', () => exampleText(help, programName));
+    verb.addHelpText('after', () => exampleText(help, programName) + manualText(verb, programName));
   }
 }
 
@@ -137,4 +139,13 @@ function exampleText({ examples }: VerbHelp, programName: string): string {
     `      ${does}`,
   ]);
   return ['', 'Example:', ...lines].join('\n');
+}
+
+/** Names the pages that are called like the verb, because `help VERB` does not lead to them. */
+function manualText(verb: Command, programName: string): string {
+  const path = verbPath(verb);
+  const synonyms = [...verbSynonyms].filter(([, verbs]) => verbs.join(' ') === path);
+  const aliases = path.includes(' ') ? [] : verb.aliases();
+  const pages = pagesAbout(builtInTitles(), [path, ...aliases, ...synonyms.map(([word]) => word)]);
+  return pages.length === 0 ? '' : `\n\nManual:\n${topicLines(pages, `${programName} help `)}`;
 }
