@@ -5,7 +5,14 @@ const repository = path.resolve(__dirname, '../../../../..');
 const manual = filesIn('docs', /\.md$/);
 const written = manual.filter((page) => !page.includes('/generated/'));
 const designNotes = manual.filter((page) => page.startsWith('docs/internals/'));
-const userPages = manual.filter((page) => !designNotes.includes(page));
+/** Messages of released versions name these pages, which now only link to another. */
+const movedPages = [
+  'docs/guides/encryption.md',
+  'docs/guides/firewall.md',
+  'docs/guides/postgresql-archive.md',
+  'docs/reference/postgresql.md',
+];
+const userPages = manual.filter((page) => ![...designNotes, ...movedPages].includes(page));
 /** The READMEs of the packages. */
 const readmes = filesIn('packages', /\.md$/).filter((page) =>
   /^packages\/(?:dev\/|musterctl\/)?(?:[^/]+\/)?[^/]+$/.test(page),
@@ -51,6 +58,20 @@ test.each([
   ['what a metric means', { file: 'docs/reference/generated/metrics.md' }],
 ])('the README links to %s', (_, link) => {
   expect(linksIn('README.md')).toContainEqual(link);
+});
+
+test.each([
+  ...movedPages.map((file) => ({ file, anchor: undefined })),
+  ...'backup compose disaster-recovery git https projects secrets troubleshooting'
+    .split(' ')
+    .map((guide) => ({ file: `docs/guides/${guide}.md`, anchor: undefined })),
+  { file: 'docs/guides/maintenance.md', anchor: 'os-updates' },
+  { file: 'docs/reference/builds.md', anchor: 'a-new-release-of-the-system' },
+  { file: 'docs/reference/performance.md', anchor: 'tuning-etcd' },
+  { file: 'docs/reference/generated/configuration.md', anchor: undefined },
+  { file: 'docs/start/templates.md', anchor: undefined },
+])('$file, which a released message names, still exists', (link) => {
+  expect(leadsSomewhere(link)).toBe(true);
 });
 
 test('no written page is longer than 25 kB', () => {
