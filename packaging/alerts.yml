@@ -12,7 +12,7 @@ groups:
         expr: muster_registry_store_trusted == 0
         labels: { severity: critical }
         annotations:
-          summary: musterd waits until you accept the store
+          summary: musterd waits until you accept its etcd
       - alert: MusterMachineUnregistered
         expr: muster_machine_registered == 0
         for: 30s
@@ -59,7 +59,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: units of absent machines wait for you
+          summary: failover is paused, and the units of machines that are down wait for you
       - alert: MusterUnitsUnhealthy
         expr: muster_agent_units_unhealthy > 0
         for: 1m

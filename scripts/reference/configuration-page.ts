@@ -26,7 +26,7 @@ const meanings: Readonly<Record<ConfigKey, string>> = {
   'machine.reserve.memory':
     'The memory that is set aside for the system. The default is a tenth of the memory, but at most 1 GiB.',
   'machine.reserve.disk':
-    "The space on the state directory's disk that is set aside for the system. File bundles do not use it either.",
+    "The space on the state directory's disk that is set aside for the system. Uploaded files do not use it either.",
   'machine.tasks':
     'The limit for the sum of `TasksMax=` of all units on this machine. Without it, `TasksMax=` does not affect placement.',
   'machine.ttl':

@@ -15,7 +15,7 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
     "The leader's musterd is too old for project limits, and ignores their `--machines`.",
   'restore-held':
     'The cluster was restored, and scheduling is paused until you [accept the restored data](../../guides/disaster-recovery.md#accept-the-restored-data).',
-  'brake-on': 'The [brake](../guarantees.md#many-machines-vanish-at-once) has suspended failover.',
+  'brake-on': '[Failover is paused](../guarantees.md#many-machines-vanish-at-once).',
   'records-corrupt': 'Some records in etcd cannot be parsed.',
   'compaction-refused': 'etcd does not allow the leader to compact it, and will fill up.',
   'database-full': `A server's database has reached 80% of its quota. ${fix('etcd-is-full')}`,
@@ -35,9 +35,9 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'packages-stopped':
     'A [package update has failed](../../guides/os-updates.md#an-update-has-failed) on one machine, and the others wait.',
   'release-upgrade-failed':
-    'An [upgrade to the next release](../../guides/os-updates.md#upgrading-to-the-next-release) was refused, taken back or abandoned. Setting `release=` again, also to nothing, ends this.',
+    'An [upgrade to the next release](../../guides/os-updates.md#upgrading-to-the-next-release) was refused, rolled back or abandoned. Setting `release=` again, also to nothing, ends this.',
   'rollback-lost':
-    'A machine soaks a package update, and would now [refuse to take it back](../update-undo.md#refusals), for example because dpkg has run.',
+    'A machine soaks a package update, and would now [refuse to roll it back](../update-undo.md#refusals), for example because dpkg has run.',
   'updates-overdue':
     'With `install=`, security updates, even held ones, or a rollout have been waiting for 3 days, or 15 with a window that is not daily, plus `soak=`.',
   'updates-no-room':
@@ -64,9 +64,9 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'api-unreachable': `A machine keeps its lease, but its API has not answered the leader for 30 s. If no machine answers, the problem names the leader. ${fix('the-api-of-a-machine-does-not-answer')}`,
   'clock-skew': `A machine's clock differs from the leader's by more than a minute. If most clocks do, the problem names the leader. ${fix('certificates-and-clocks')}`,
   'files-lost':
-    'No reachable machine has the [file bundles](../../guides/files.md) that some units need.',
+    'No reachable machine has the [uploaded files](../../guides/files.md) that some units need.',
   'files-few-copies':
-    'File bundles have too few replicas, because machines that should store them are unreachable or full, or have been fetching them for more than a minute.',
+    'Uploads have too few replicas, because machines that should store them are unreachable or full, or have been fetching them for more than a minute.',
   'proxy-down':
     '[Routes](../../guides/https.md) have instances, but no proxy is up. A proxy has 30 s to start.',
   'proxy-unattended':
@@ -85,7 +85,7 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'route-certificate-expiring':
     'The certificate of a host has less than a sixth of its lifetime left.',
   'sticky-data-old':
-    'A sticky unit had moved since the restored backup, but its pinned machine is still the old one.',
+    'A stateful unit had moved since the restored backup, but its pinned machine is still the old one.',
   'credential-kept':
     'After a restore, machines keep a newer value of a secret than the cluster has.',
   'units-kept': `After a restore, machines keep units that the backup would stop or restart. These units have no failover. ${fix('units-are-unmanaged-after-a-restore')}`,
@@ -139,9 +139,9 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'sync-failing':
     'The last sync of a project has failed. This is shown and sent as part of the `unit-failed` or `job-failed` of its service.',
   'commit-undone':
-    'A commit of `sync --atomic` has failed, and the leader has undone it. The next commit that changes the project ends this.',
+    'A commit of `sync --atomic` has failed, and the leader has rolled it back. The next commit that changes the project ends this.',
   'changed-by-hand':
-    'A project follows git, but someone has applied another revision or changed its units. An undo does not count.',
+    'A project follows git, but someone has applied another revision or changed its units. A rollback does not count.',
   'rollout-stuck': 'The rollout of a project is stuck.',
   'rollout-stalled':
     'A rollout has made no progress for 15 minutes, for example because a job hangs. The time of `CanarySec=` and `MinReadySec=` does not count. Nothing is stopped automatically.',

@@ -1,2 +1,2 @@
-# This folder is a layer on the proxy: musterctl apply proxy floating-ip
+# This folder is an overlay on the proxy: musterctl apply proxy floating-ip
 project: proxy

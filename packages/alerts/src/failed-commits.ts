@@ -26,7 +26,7 @@ const failurePhrases: Partial<Record<NonNullable<AttemptBody['reason']>, string>
   plan: 'is refused, because the cluster does not accept its plan',
   build: 'has failed while building',
   rollout: 'has failed while rolling out',
-  'rolled-back': 'has failed while rolling out, and was undone',
+  'rolled-back': 'has failed while rolling out, and was rolled back',
 };
 
 const unfinishedPhases: readonly string[] = ['waiting', 'fetching', 'building', 'rolling-out'];

@@ -330,7 +330,7 @@ test('a run is of a confined file of its own, and ends with the certificate', as
   );
   cluster.placed.report(await cluster.placed.assign(own, workerId), { hash: 'f'.repeat(40) });
   await cluster.bundleReplicas.seen();
-  await expect(run(own)).rejects.toThrow('has no confined file');
+  await expect(run(own)).rejects.toThrow('has no sandboxed version');
   expect(cluster.runner.requests).toHaveLength(1);
   await cluster.root.revokeCertificates('ci');
   expect(await result).toMatchObject({ type: 'lost' });

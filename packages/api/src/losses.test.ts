@@ -47,7 +47,7 @@ describe('the brake and machines that are absent', () => {
       since: null,
       absent: [absent],
     });
-    const reason = '3 of 5 machines are absent';
+    const reason = '3 of 5 machines are down';
     await fixture.cluster.brake({ isOn: true, machines: [gone], reason, at: 7 });
     const held = { ...absent, isHeldBack: true };
     expect(await get('/v1/brake')).toMatchObject({ isOn: true, reason, since: 7, absent: [held] });

@@ -419,7 +419,7 @@ test('without etcd, requests get a 503 and lists show the last snapshot', async 
   ] as const) {
     expect(await raw(method, url)).toMatchObject({
       status: 503,
-      body: '{"error":{"code":"store-unavailable","message":"the store does not answer (an outage was asked for)"}}',
+      body: '{"error":{"code":"store-unavailable","message":"etcd does not answer (an outage was asked for)"}}',
     });
   }
   expect(await client.units()).toHaveLength(1);

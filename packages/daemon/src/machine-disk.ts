@@ -17,7 +17,7 @@ const kindNames: Readonly<Record<DiskPart['kind'], string>> = {
   copy: "unused copies of units' data",
   images: 'images',
   backups: 'local backups',
-  undo: 'the undo of an update',
+  undo: 'the rollback of an update',
   journal: 'the journal',
 };
 

@@ -64,7 +64,7 @@ function suite(): void {
     await etcd.kill();
     await etcd.restore();
     await etcd.start();
-    const distrusts = 'the store is not trusted; nothing is touched';
+    const distrusts = 'etcd is not trusted; nothing is touched';
     await daemon.says(({ msg }) => msg === distrusts);
     await daemon.stop();
     await launch();
@@ -127,7 +127,7 @@ function suite(): void {
     await etcd.start();
     const said = await accept();
     expect(said).toMatch(
-      /it was restored.*\n {2}new.service will be kept.*\nGo on with the restored/,
+      /it was restored.*\n {2}new.service will be unmanaged.*\nGo on with the restored/,
     );
     await untilKept('new.service');
     const { files } = await client.keptFiles((await detectMachineInfo(null)).id);
@@ -149,7 +149,7 @@ function suite(): void {
       await etcd.kill();
       await etcd.wipe();
       await etcd.start();
-      expect(await accept({ agrees: false })).toContain('The store is EMPTY');
+      expect(await accept({ agrees: false })).toContain('etcd is EMPTY');
       expect(etcdctl('get', '--prefix', '/muster/')).toBe('');
       expect(await accept()).toContain('Begin a new cluster');
       await untilKept('new.service', 'old.service');

@@ -40,10 +40,10 @@ export function createConfinementCheck(
 ): ConfinedHostClashCheck {
   return async (project, unit, text) => {
     if ((await readMissingSandboxFeatures(config.agent.manager)).cannotConfine)
-      return "the systemd of this machine is a user's, or too old for confined units";
+      return "the systemd of this machine is a user's, or too old for sandboxed units";
     for (const { name } of unitFactsOf(unit, text).credentials) {
       if (await openCredentialFiles(config, env)?.isOfHost(name))
-        return `this machine has a credential ${name} of its own: choose another name`;
+        return `this machine has a secret ${name} of its own: choose another name`;
     }
     await isolation?.prepare(project);
     // The name and the directory of a builder are muster's own.

@@ -345,7 +345,7 @@ const namedReasons = [
   /^(?:follows a unit )?replaced by |^follows \S+$/,
   /^MemoryReservation=3G wants |^MemoryReservation=2G wants |^Ports=8[01] wants /,
   /^it failed (?:on|there)/,
-  /^its machine (?:is gone|was forgotten)$/,
+  /^its machine (?:is gone|was removed)$/,
   /^m\d is drained$|^it gets its new content there$/,
   /^it (?:belongs|is up) on |^it does not run there any more$/,
 ];

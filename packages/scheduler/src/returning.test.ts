@@ -210,9 +210,9 @@ describe('a forgotten machine', () => {
     made.unit('all.service', 'Global=true').settle();
     made.lose('m1').accept('m1', true);
     expect(reasons(made.applyPlan()).sort()).toEqual([
-      'm1 withdrawn: its machine was forgotten',
-      'm1 withdrawn: its machine was forgotten',
-      'm2 holder: machine m1 was forgotten',
+      'm1 withdrawn: its machine was removed',
+      'm1 withdrawn: its machine was removed',
+      'm2 holder: machine m1 was removed',
     ]);
     expect(made.where()).toEqual({ 'a.service': ['m2'], 'all.service': ['m2', 'm3'] });
     expect(made.report().settle()).toEqual([]);

@@ -29,7 +29,7 @@ const renewalEveryMs = 3_600_000;
 const maxRetryMs = 60_000;
 
 const deniedReason =
-  'the cluster has revoked or forgotten this machine, or was restored from a backup that lacks it; run musterctl join again with a new token, or leave --force';
+  'the cluster has revoked or removed this machine, or was restored from a backup that lacks it; run musterctl join again with a new token, or leave --force';
 
 /** The background loops and API hooks of a machine that `musterctl init` or `join` has set up. */
 export interface MembershipComponent {

@@ -71,7 +71,7 @@ export function createServerHealth(context: Context): ServerHealthComponent {
     const current = own.current();
     // A refused machine may be a clone, which would overwrite the report of its original.
     if (current === null || acceptance.refusal !== null) return;
-    if (registry.revision() === null) throw new Error('the store is not read or not trusted');
+    if (registry.revision() === null) throw new Error('etcd is not read or not trusted');
     await reporter.report(current);
   });
   own.onChange(() => reporting.kick());

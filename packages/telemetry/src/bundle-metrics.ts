@@ -14,16 +14,13 @@ export function bundleMetrics(factory: MetricFactory) {
   );
   const failures = factory.counterFor(
     'muster_files_failures_total',
-    'Failures to fetch or store a file bundle. The reason is holder if one source machine failed.',
+    'Failures to fetch or store an upload. The reason is holder if one source machine failed.',
     { reason: reasons },
   );
-  const bundles = factory.gauge(
-    'muster_files_stored_trees',
-    'Complete file bundles on this machine.',
-  );
+  const bundles = factory.gauge('muster_files_stored_trees', 'Complete uploads on this machine.');
   const size = factory.gauge(
     'muster_files_stored_bytes',
-    'Total size of those bundles on this machine that the cluster knows; a shared file counts for each.',
+    'Total size of those uploads on this machine that the cluster knows; a shared file counts for each.',
   );
   return {
     transferred: (direction: (typeof directions)[number], bytes: number) =>

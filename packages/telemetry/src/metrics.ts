@@ -210,10 +210,7 @@ function addPlanMetrics(factory: MetricFactory, lastPlan: () => SchedulerGauges 
     ],
     unplaced_units: [`Pending units; ${leaderOnly}`, (p) => p.unplaced],
     absent_machines: [`Unreachable machines that have units; ${leaderOnly}`, (p) => p.absent],
-    brake: [
-      `Whether the brake has suspended failover, 0 or 1; ${leaderOnly}`,
-      (p) => Number(p.isBraked),
-    ],
+    brake: [`Whether failover is paused, 0 or 1; ${leaderOnly}`, (p) => Number(p.isBraked)],
     reboots_needed: [`Machines that need a reboot; ${leaderOnly}`, (p) => p.rebootsNeeded],
     reboot_problems: [
       `Machines whose reboot has stopped the OS updates of their group; ${leaderOnly}`,

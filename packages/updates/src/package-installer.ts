@@ -109,10 +109,10 @@ export class PackageInstaller {
     if (report === null) {
       const empty = { frozenAt, plan: [], keptBack: [] };
       if (isUndoing)
-        return { ...empty, state: 'unavailable', error: 'it has to reboot after an undo' };
+        return { ...empty, state: 'unavailable', error: 'it has to reboot after a rollback' };
       // A download after the others have finished theirs could get newer versions.
       if (pending !== undefined || install === undefined)
-        return { ...empty, state: 'unavailable', error: 'it waits for the next freeze' };
+        return { ...empty, state: 'unavailable', error: 'it waits for the next download' };
       const undoRefusal = updates.upgrade && (await this.#undoRefusal(updates));
       await manager.freeze(frozenAt, install, { ...updates, undoRefusal });
       return (await manager.report(frozenAt, watched)) ?? { ...empty, state: 'downloading' };

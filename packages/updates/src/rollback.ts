@@ -82,7 +82,7 @@ export class Rollback {
     const isPermitted =
       updates?.frozenAt === status.frozenAt && undoOf(updates, machine)?.stage === 'undoing';
     if (isPermitted && status.state === 'kept' && status.refusal === undefined) {
-      log.warn({}, 'taking the package update back');
+      log.warn({}, 'rolling the package update back');
       await undo.undo();
       return true;
     }

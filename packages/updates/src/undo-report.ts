@@ -3,7 +3,7 @@ import { toShortLine } from './short-line.ts';
 import type { NetworkWarning, UndoRefusal, UndoStatus } from './undo/update-undo.ts';
 
 const causes: Record<NonNullable<UndoStatus['cause']>, string> = {
-  ordered: 'It was told to take the update back.',
+  ordered: 'It was told to roll the update back.',
   interrupted: 'The installation was interrupted.',
   'boot-failed': 'It could not boot with the new packages.',
   'musterd-down': 'musterd did not run with the new packages.',
@@ -53,5 +53,5 @@ export function withUndoStatus(report: PackageReport, status: UndoStatus): Packa
   const { error: _ofInstallation, ...rest } = report;
   if (state === 'undoing')
     return { ...rest, state: 'installing', undo, ...(error && { error: toShortLine(error) }) };
-  return { ...rest, state: 'failed', undo, error: 'it was taken back' };
+  return { ...rest, state: 'failed', undo, error: 'it was rolled back' };
 }

@@ -1,4 +1,4 @@
-# This layer runs a copy beside production: musterctl apply postgres postgres/archive postgres/staging
+# This overlay runs a copy beside production: musterctl apply postgres postgres/archive postgres/staging
 environment: staging
 units:
   pg-dump.timer: inactive

@@ -1,4 +1,4 @@
-# This layer puts the shop on units/postgres, which also makes the dumps: musterctl apply shop shop/replicated
+# This overlay puts the shop on units/postgres, which also makes the dumps: musterctl apply shop shop/replicated
 units:
   shop-db: inactive
   shop-dump: inactive

@@ -67,7 +67,7 @@ export class CredentialInstaller {
       restMs: () => 100,
       maxBackoffMs: 10_000,
       onFailure: (err, failures) => {
-        if (failures === 5) options.log.warn({ err }, 'cannot update credentials, will try again');
+        if (failures === 5) options.log.warn({ err }, 'cannot update secrets, will try again');
       },
     });
   }
@@ -111,7 +111,7 @@ export class CredentialInstaller {
     for (const need of needs) {
       const { name } = need;
       if ((await this.#isAvailable(need)) || mayBeMade.has(name)) continue;
-      if (isOffline) throw new Error(`this machine has no copy of the credential ${name}`);
+      if (isOffline) throw new Error(`this machine has no copy of the secret ${name}`);
       throw new CredentialNotSetError(name);
     }
     return revision;

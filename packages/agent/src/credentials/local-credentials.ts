@@ -100,7 +100,7 @@ export class InstalledCredentials {
     this.#failures.delete(name);
     await this.#inTurn(async (revisions) => {
       if (!(await files.install(name, found.value)))
-        log.warn({ credential: name }, 'a file of the host in /run/credstore hides a credential');
+        log.warn({ credential: name }, 'a file of the host in /run/credstore hides a secret');
       revisions.set(name, found.revision);
       this.#unkept.add(name);
       await files.keep(name, found.value, found.revision);
@@ -113,7 +113,7 @@ export class InstalledCredentials {
     const known = this.#failures.get(name);
     const since = known !== undefined && now - known.latest < forgetMs ? known.since : now;
     this.#failures.set(name, { since, latest: now });
-    const text = `cannot get the credential ${name}: ${reason}`;
+    const text = `cannot get the secret ${name}: ${reason}`;
     return now - since < outageGraceMs ? new StoreUnavailableError(text) : new Error(text);
   }
 

@@ -122,7 +122,7 @@ function adopted(
 /** Returns the task that saves a unit's rewritten checkpoint after a restore. It has no job. */
 export function planAdoptionAfterRestore(input: UnitInput, checkpoint: UnitCheckpoint): UnitTask {
   const { unit, assignment } = input;
-  const reason = 'it follows the restored store from now on';
+  const reason = 'it follows the restored etcd from now on';
   const task = { ...noOpTask(unit, assignment ?? { modRevision: 0 }, reason), checkpoint };
   const mark = handedOn(input);
   if (mark !== null) return { ...task, mark, checkpoint: { ...checkpoint, run: mark.run } };

@@ -109,7 +109,7 @@ interface RunRequest {
 function request(job: JobType | null, reason: string): RunRequest {
   return { job, reason, isHealing: false };
 }
-const newCredentials = request('restart', 'new credentials');
+const newCredentials = request('restart', 'new secrets');
 const resubmitted = request('restart', 'destroyed and submitted again');
 const relaunched = request('start', 'launched again after a stop');
 const adopted = request(null, 'adopted: it had been started');

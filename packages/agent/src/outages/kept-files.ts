@@ -102,7 +102,7 @@ export class KeptUnitFileCollector {
     const { registry, store, assignments, log } = this.#options;
     const stored = await store.load().catch((err: unknown) => {
       if (!(err instanceof MusterError && err.code === 'state-file-damaged')) throw err;
-      log.warn({ err }, 'the saved files of kept units are ignored');
+      log.warn({ err }, 'the saved files of unmanaged units are ignored');
       return new Map<string, KeptUnitFile>();
     });
     const saved = new Map([...stored, ...(this.#unsaved ?? [])]);
@@ -129,7 +129,8 @@ export class KeptUnitFileCollector {
       await this.#options.store.save(files);
       this.#unsaved = null;
     } catch (err) {
-      if (!this.#hasWarned) this.#options.log.warn({ err }, 'cannot save the files of kept units');
+      if (!this.#hasWarned)
+        this.#options.log.warn({ err }, 'cannot save the files of unmanaged units');
       this.#hasWarned = true;
     }
   }

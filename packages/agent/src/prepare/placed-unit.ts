@@ -60,7 +60,8 @@ export function resolveUnitBundlePaths(
   text: string,
   { bundles, unitHost }: BundleMountOptions,
 ): UnitWithLocalPaths {
-  if (bundles === undefined) throw new FilesUnavailableError('this musterd has no store for files');
+  if (bundles === undefined)
+    throw new FilesUnavailableError('this musterd cannot keep uploaded files');
   const file = parseUnitFile(text);
   const bound = sourcesWithDigests(file);
   if (bound === null)

@@ -154,7 +154,9 @@ function checkRun(asked: Asked): void {
   if (states.every(({ hash }) => isFileConfinedToProject(snapshot, project, hash))) return;
   const builder = projectOwnsBuilderName(snapshot, project, name) && snapshot.units.get(name);
   if (builder && states.every(({ hash }) => hash === builder.hash)) return;
-  forbid(`the machine has no confined file of unit ${quoted(name)} yet: apply the project first`);
+  forbid(
+    `the machine has no sandboxed version of unit ${quoted(name)} yet: apply the project first`,
+  );
 }
 
 function checkStates(asked: Asked): void {
@@ -182,7 +184,7 @@ function onlyStops(body: unknown): boolean {
 function checkCredential({ project, params: { credential = '' } }: Asked): void {
   if (isProjectOwnedName(project, credential)) return;
   forbid(
-    `${quoted(credential)} is no credential of ${project}: begin the name with ${projectNamePrefix(project)}, and use a-z, 0-9, "-" and "."`,
+    `${quoted(credential)} is no secret of ${project}: begin the name with ${projectNamePrefix(project)}, and use a-z, 0-9, "-" and "."`,
   );
 }
 

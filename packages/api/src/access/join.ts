@@ -123,7 +123,7 @@ async function assertSupportsHold({ details }: JoinRequest, units: UnitRegistry)
   await units.restores.assertNotHeld().catch((error: unknown) => {
     if (!(error instanceof RestoreHeldError)) throw error;
     const message =
-      'this musterd is too old to be a server during the hold after a restore: upgrade it, or join after "musterctl accept"';
+      'this musterd is too old to be a server during the pause after a restore: upgrade it, or join after "musterctl accept"';
     throw new RequestError('older-version', message);
   });
 }

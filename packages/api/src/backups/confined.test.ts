@@ -57,12 +57,12 @@ test("the job uses the cluster's storage, and shop-backup.env stays an ordinary 
 });
 
 test.each([
-  ['Service', 'LoadCredential=shop_backup.env', 'not a credential of shop'],
+  ['Service', 'LoadCredential=shop_backup.env', 'not a secret of shop'],
   ['Service', 'EnvironmentFile=/run/credstore/shop_backup.env', 'read by root'],
   ['Service', 'StandardInput=file:/run/credstore/shop_backup.env', 'not allowed'],
   ['Service', 'StandardInput=file:/var/lib/wiki-db/dump.sql', 'not allowed'],
   ['Service', 'StandardInput=file:/var/lib/shop-db/../wiki-db/dump.sql', 'not allowed'],
-  ['X-Fleet', 'GenerateSecret=shop_backup.env', 'not a credential of shop'],
+  ['X-Fleet', 'GenerateSecret=shop_backup.env', 'not a secret of shop'],
   ['X-Fleet', 'BackupExclude=../wiki-db', 'no path inside'],
   ['X-Fleet', `BackupExclude='a" "BASH_ENV=b'`, 'no path inside'],
   ['X-Fleet', 'Backup="daily\\nUnit=wiki.service"', 'no calendar event'],
@@ -84,7 +84,7 @@ test('an undo brings the job back, but a request cannot send its file', async ()
 
 test('Backup= is refused until all machines support it', async () => {
   api.cluster.addMachine('b'.repeat(32), '192.0.2.9', { recordVersion: 22 });
-  expect(await apply(unit(db))).toContain('is confined and has Backup=');
+  expect(await apply(unit(db))).toContain('is sandboxed and has Backup=');
 });
 
 test('a service needs its own CPUQuota= until all machines accept the default', async () => {

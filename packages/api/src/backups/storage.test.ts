@@ -81,7 +81,7 @@ test("the keys never get a deployer's prefix, whichever comes first", async () =
   const provide = async (project: string) =>
     syncBackupSecrets(units, (await units.cluster()).snapshot(), 1, [project]);
   await provide('shop-eu');
-  await expect(limit('shop')).rejects.toThrow('credential remove shop-eu-backup.env');
+  await expect(limit('shop')).rejects.toThrow('secret remove shop-eu-backup.env');
   await limit('wiki');
   await provide('wiki-eu');
   expect(await secretOf('wiki-eu')).toBeUndefined();

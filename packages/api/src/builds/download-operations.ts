@@ -20,7 +20,7 @@ export const downloadOperations = defineOperations({
   '/v1/projects/{project}/downloads': {
     POST: {
       deployers: 'project',
-      summary: 'Downloads a package of the npm registry, and stores it as a file bundle.',
+      summary: 'Downloads a package of the npm registry, and stores it as an upload.',
       description:
         "The download runs in the sandbox of the project's builds, and ends when the caller goes away. Each line of the response is one JSON object, and the last is `done` or `error`. No line comes while the download makes no progress.",
       handle: (exchange, context) => limitOf(context).run(() => postDownload(exchange, context)),

@@ -90,7 +90,7 @@ export const buildOperations = defineOperations({
   '/v1/projects/{project}/build-limits': {
     GET: {
       deployers: 'project',
-      summary: 'Returns where a project with limits may build, and with how much memory.',
+      summary: 'Returns where a sandboxed project may build, and with how much memory.',
       errors: ['not-found', 'older-version'],
       handle: (exchange, { units }) => readBuildLimits(units, projectInPath(exchange)),
     },
@@ -98,7 +98,7 @@ export const buildOperations = defineOperations({
   '/v1/projects/{project}/builders': {
     POST: {
       deployers: 'project',
-      summary: 'Loads a unit in whose sandbox a project with limits can run its build.',
+      summary: 'Loads a unit in whose sandbox a sandboxed project can run its build.',
       description:
         'Wait until the unit is loaded, start a run of it, and destroy it. Otherwise the leader destroys it after about a minute.',
       errors: ['conflict', 'not-found', 'older-version', 'refused', 'restore-held', 'store-full'],

@@ -77,7 +77,7 @@ test('no rebalance begins when there is nothing to move', async () => {
 test('no rebalance begins while a machine is absent', async () => {
   await fixture.cluster.assign('b.service', 'c'.repeat(32));
   await seen();
-  const reason = `machine ${'c'.repeat(32)} is absent`;
+  const reason = `machine ${'c'.repeat(32)} is down`;
   expect(await client.rebalancePlan()).toMatchObject({ obstacle: reason, moves: [] });
   await expect(client.beginRebalance({})).rejects.toMatchObject({
     status: 409,

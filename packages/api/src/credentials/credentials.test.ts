@@ -89,7 +89,7 @@ test('a value is in no answer, event, audit line or public key of etcd', async (
     .txn({ success: [get(prefixRange('/muster/'))] });
   const all = JSON.stringify([texts, cluster.audit, gets]);
   for (const part of [
-    'has set the credential key-1',
+    'has set the secret key-1',
     'PUT /v1/credentials/key-1',
     '/muster/credential/key-1',
   ])
@@ -127,7 +127,7 @@ test('the largest value arrives whole, and writes nothing the second time', asyn
 test('a unit whose credentials are too large together gets a warning from set and start', async () => {
   const large = Buffer.alloc(600_000);
   const file = `${loading('a')}ImportCredential=b\n`;
-  const excess = 'cannot start: its credentials (a, b) have 1200002 bytes';
+  const excess = 'cannot start: its secrets (a, b) have 1200002 bytes';
   await cluster.root.writeUnits([{ name: 'big.service', file, desiredState: 'inactive' }]);
   expect(await cluster.root.setCredential('a', large)).not.toHaveProperty('warnings');
   expect((await cluster.root.setCredential('b', large)).warnings).toEqual([
@@ -146,7 +146,7 @@ test('a worker gets the credential of a Secret=, and one that is not set gets a 
     { name: 'c.service', file, desiredState: 'launched' },
   ]);
   expect(JSON.stringify(started)).toContain(
-    'pw is not set: musterctl credential set pw, unless podman',
+    'pw is not set: musterctl secret set pw, unless podman',
   );
   await cluster.placed.assign('c.service', workerId);
   await cluster.root.setCredential('pw', secret);

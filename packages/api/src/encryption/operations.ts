@@ -110,6 +110,6 @@ function assertAllCanBeProbed(snapshot: ClusterSnapshot, holders: readonly Ident
   const names = [...hostnames].map(([id, hostname]) => (hostname ? `${hostname} (${id})` : id));
   if (names.length === 0) return;
   throw new ConflictError(
-    `encryption needs all machines, but musterd does not answer on ${shortList(names)}: start it there, or give a lost machine up with "musterctl machine forget"`,
+    `encryption needs all machines, but musterd does not answer on ${shortList(names)}: start it there, or remove a lost machine with "musterctl machine forget"`,
   );
 }

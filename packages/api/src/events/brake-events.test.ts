@@ -33,18 +33,18 @@ const off = { isOn: false, reason: '3 of them are back' };
 test.each([
   [
     'goes on',
-    ofBrake(null, brake({ machines: [m1, m2], reason: '3 of 5 machines are absent' })),
-    'brake-on at 5 by null: the brake is on, 3 of 5 machines are absent: units of 1234abcd, 5678abcd stay where they are',
+    ofBrake(null, brake({ machines: [m1, m2], reason: '3 of 5 machines are down' })),
+    'brake-on at 5 by null: failover is paused, 3 of 5 machines are down: units of 1234abcd, 5678abcd stay where they are',
   ],
   [
     'holds back more',
     ofBrake(brake(), brake({ machines: [m1, m2], at: 8 })),
-    'brake-on at 8 by null: the brake is on, so: units of 1234abcd, 5678abcd stay where they are',
+    'brake-on at 8 by null: failover is paused, so: units of 1234abcd, 5678abcd stay where they are',
   ],
   [
     'goes off',
     ofBrake(brake(), brake(off)),
-    'brake-off at 5 by null: the brake is off, 3 of them are back: units of absent machines are placed elsewhere',
+    'brake-off at 5 by null: failover is not paused, 3 of them are back: units of machines that are down are placed elsewhere',
   ],
   ['stays off', ofBrake(brake(off), brake(off)), null],
   ['was never on', ofBrake(null, brake(off)), null],
@@ -73,7 +73,7 @@ test.each([
   [
     'is to be forgotten',
     ofLoss(loss(), loss({ isForgotten: true })),
-    'machine-forgotten at 6 by kim@box: machine 1234abcd is forgotten, by kim@box: its units are placed elsewhere',
+    'machine-forgotten at 6 by kim@box: machine 1234abcd is removed, by kim@box: its units are placed elsewhere',
   ],
   ['is accepted once more', ofLoss(loss(), loss({ modRevision: 12 })), null],
   ['is over', ofLoss(loss(), null), null],

@@ -13,8 +13,8 @@ export function brakeEvent(change: RecordChangeOf<'brake'>): EventContent | null
   const { isOn, machines, reason, at } = after;
   const held = machines.map(shortMachineId).join(', ');
   const text = isOn
-    ? `the brake is on, ${reason}: units of ${held} stay where they are`
-    : `the brake is off, ${reason}: units of absent machines are placed elsewhere`;
+    ? `failover is paused, ${reason}: units of ${held} stay where they are`
+    : `failover is not paused, ${reason}: units of machines that are down are placed elsewhere`;
   return {
     type: isOn ? 'brake-on' : 'brake-off',
     time: at,
@@ -33,7 +33,7 @@ export function machineLossEvent(change: RecordChangeOf<'loss'>): EventContent |
   if (after === null || (after.hasShutDown === true && !after.isForgotten)) return null;
   const { by, at: time = null } = after.origin;
   if (before !== null && before.isForgotten === after.isForgotten) return null;
-  const what = after.isForgotten ? 'is forgotten' : 'is accepted as lost';
+  const what = after.isForgotten ? 'is removed' : 'is accepted as lost';
   return {
     type: after.isForgotten ? 'machine-forgotten' : 'loss-accepted',
     time,

@@ -11,15 +11,15 @@ export function credentialEvent(change: RecordChangeOf<'credential'>): EventCont
   if (wasKeeping && isDeepStrictEqual(before.origin, after?.origin)) return null;
   const details = { name, restartsUnits };
   if (after === null) {
-    const text = `the credential ${name} is removed`;
+    const text = `the secret ${name} is removed`;
     return { details, type: 'credential-removed', text };
   }
   const { by, at: time = null } = after.origin;
   const { rollback: reason = null } = after;
   const text =
     reason === null
-      ? `${by} has set the credential ${name}${restartsUnits ? '' : ', without restarts'}`
-      : `the credential ${name} is rolled back: ${reason}`;
+      ? `${by} has set the secret ${name}${restartsUnits ? '' : ', without restarts'}`
+      : `the secret ${name} is rolled back: ${reason}`;
   return { details, type: 'credential-set', time, by, reason, text };
 }
 

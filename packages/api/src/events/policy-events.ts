@@ -41,7 +41,7 @@ export function restoreEvent(change: RecordChangeOf<'restore'>): EventContent | 
   if (after === null || after.hold === 'held' || after.hold === before?.hold) return null;
   const details = recordTransition(change, ({ id, hold }) => ({ id, hold }));
   if (after.hold === 'over') {
-    const text = 'the hold after the restore is over: units are placed again';
+    const text = 'the pause after the restore is over: units are placed again';
     return { type: 'restore-over', text, details };
   }
   const { by = null, at: time = null } = after.acceptedBy ?? {};

@@ -99,7 +99,7 @@ function describeProgress(before: PackageUpdates, after: PackageUpdates): string
   )
     return `${describePackages(before.canary)} is tried once more`;
   if (isRolledBack(before.canary) && canary === undefined)
-    return 'the rollout continues, because a package that was taken back has a later version';
+    return 'the rollout continues, because a package that was rolled back has a later version';
   if (before.canary !== undefined && canary === undefined)
     return `${describePackages(before.canary)} may go to the other machines`;
   const repeatedFor = canary?.soak?.repeatedFor?.[before.canary?.soak?.repeatedFor?.length ?? 0];

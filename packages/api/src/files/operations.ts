@@ -77,7 +77,7 @@ export const fileOperations = defineOperations({
     GET: {
       roles: machines,
       deployers: 'caller',
-      summary: 'Lists the file bundles, their replicas and the units that use them.',
+      summary: 'Lists the uploads, their replicas and the units that use them.',
       query: schemas.bundlesQuery,
       handle: listBundles,
     },
@@ -85,7 +85,7 @@ export const fileOperations = defineOperations({
   '/v1/trees/{digest}': {
     GET: {
       roles: machines,
-      summary: 'Returns one file bundle, and the machines that have it.',
+      summary: 'Returns one upload, and the machines that have it.',
       query: listFreshnessQuery,
       errors: ['not-found'],
       handle: snapshotGetHandler((snapshot, exchange) =>
@@ -96,9 +96,9 @@ export const fileOperations = defineOperations({
       // A server that is no replica passes an admin's request on with its own certificate.
       roles: ['server'],
       deployers: 'caller',
-      summary: 'Uploads a file bundle, and responds when it is safely stored.',
+      summary: 'Uploads files, and responds when they are safely stored.',
       description:
-        'The response comes when the bundle has two replicas, or one if no second machine for them is reachable. If all other such machines are full or their musterd is stopped, one is enough after 15 s, and `warnings` says so. An upload can be repeated after any failure, and also repairs a lost bundle. After `files-few-copies`, those machines keep trying, and the next upload sends no file again. To continue with one replica, stop musterd on those that do not fetch. Start it again after the upload, or their units move after `agent.away`. A server calls this only to forward an upload.',
+        'The response comes when the upload has two replicas, or one if no second machine for them is reachable. If all other such machines are full or their musterd is stopped, one is enough after 15 s, and `warnings` says so. An upload can be repeated after any failure, and also repairs lost files. After `files-few-copies`, those machines keep trying, and the next upload sends no file again. To continue with one replica, stop musterd on those that do not fetch. Start it again after the upload, or their units move after `agent.away`. A server calls this only to forward an upload.',
       query: schemas.bundleUploadQuery,
       errors: [
         ...passedOn,
@@ -117,7 +117,7 @@ export const fileOperations = defineOperations({
     GET: {
       roles: machines,
       deployers: 'tree',
-      summary: 'Returns the manifest of a file bundle.',
+      summary: 'Returns the manifest of an upload.',
       query: schemas.localBundleQuery,
       errors: ['machine-unreachable', 'not-found'],
       handle: transferring(sendManifest),
@@ -139,7 +139,7 @@ export const fileOperations = defineOperations({
       roles: machines,
       isReadOnly: true,
       deployers: 'tree',
-      summary: 'Downloads selected files of a bundle.',
+      summary: 'Downloads selected files of an upload.',
       description:
         'A machine sends four streams at a time to workers, at most three of them to the same one, and four to all other callers. Further requests fail with `busy`.',
       query: schemas.localBundleQuery,
@@ -265,7 +265,7 @@ async function askHolders<T>(request: BundleLookup, question: BundleOperation<T>
   const { bundles, units, digest, self, isLocal } = request;
   const hasIt = bundles !== undefined && (await bundles.list()).includes(digest);
   if (isLocal) return hasIt ? question.here(bundles) : notHere(request);
-  let failure: unknown = new NotFoundError(`no machine has the tree ${digest.slice(0, 12)}`);
+  let failure: unknown = new NotFoundError(`no machine has the upload ${digest.slice(0, 12)}`);
   try {
     if (hasIt) return await question.here(bundles);
   } catch (error) {
@@ -280,7 +280,7 @@ async function askHolders<T>(request: BundleLookup, question: BundleOperation<T>
 /** The digest is shortened, because deployers may see the message as a unit's problem. */
 function notHere({ self, digest }: BundleLookup): never {
   throw new NotFoundError(
-    `machine ${self.machineId} does not have the tree ${digest.slice(0, 12)}`,
+    `machine ${self.machineId} does not have the upload ${digest.slice(0, 12)}`,
   );
 }
 

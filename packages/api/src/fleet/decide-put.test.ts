@@ -198,7 +198,7 @@ test.each<[string, string, object, StoredUnit | null, string]>([
     'a.service',
     { desiredState: 'loaded' },
     stored('inactive', null),
-    `409 the content of unit "a.service" (${hash}) is missing in the store: submit it again`,
+    `409 the content of unit "a.service" (${hash}) is missing in etcd: submit it again`,
   ],
   [
     'content that is missing is stored again',

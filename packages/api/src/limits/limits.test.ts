@@ -267,7 +267,7 @@ test("the project's plain name is its own once it uses it, and counts for the qu
     await submit(unit('a', 'StateDirectory=shop/a')),
     await apply({ units: [unit('shop')], adopt: true }, 'bank'),
   ])
-    expect(answer).toMatchObject(refusal('of the confined project shop'));
+    expect(answer).toMatchObject(refusal('of the sandboxed project shop'));
 });
 
 test.each([unit('shop'), unit('shop@1'), unit('a', 'StateDirectory=shop')])(
@@ -290,7 +290,7 @@ test.each([unit('shop'), unit('shop@1'), unit('a', 'StateDirectory=shop')])(
 test('a line that an older agent would refuse needs all machines upgraded', async () => {
   fixture.cluster.addMachine(here, '10.0.0.1', { recordVersion: 14 });
   expect(await apply({ units: [unit('shop-a', 'Nice=10')] })).toMatchObject(
-    refusal('is confined and has Nice=10, but'),
+    refusal('is sandboxed and has Nice=10, but'),
   );
   expect(await apply({ units: [unit('shop-a')] })).toMatchObject({ number: 1 });
 });

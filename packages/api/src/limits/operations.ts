@@ -66,6 +66,6 @@ async function assertServerVersionsKnown(
   if (unknown === undefined) return;
   // The other refusals come first, because --force overrides them too.
   decideProjectLimits(snapshot, project, request);
-  const message = `the server ${unknown.name} is absent or has another version, and an older musterd would open ${project} again: bring it back with version ${self.version}, remove it with "musterctl machine forget", or say --force`;
+  const message = `the server ${unknown.name} is down or has another version, and an older musterd would open ${project} again: bring it back with version ${self.version}, remove it with "musterctl machine forget", or say --force`;
   throw new RequestError('older-version', message);
 }

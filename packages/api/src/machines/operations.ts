@@ -193,7 +193,7 @@ export const machineOperations = defineOperations({
   },
   '/v1/homes': {
     GET: snapshotGetOperation(
-      'Lists the machines to which sticky units are pinned, including destroyed units.',
+      'Lists the machines to which stateful units are pinned, including destroyed units.',
       renderPins,
     ),
   },
@@ -204,7 +204,7 @@ export const machineOperations = defineOperations({
     ),
   },
   '/v1/brake': {
-    GET: snapshotGetOperation('Returns whether the brake has suspended failover.', (s) => ({
+    GET: snapshotGetOperation('Returns whether failover is paused.', (s) => ({
       revision: s.revision,
       ...renderBrake(s),
       absent: renderAbsentMachines(s),

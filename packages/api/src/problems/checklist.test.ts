@@ -63,7 +63,7 @@ test('a sticky unit needs both the option and a storage', async () => {
   addSticky('files.service', 'MachineOf=db.service');
   expect(await item('data')).toMatchObject({
     title: 'a backup of db.service',
-    remedy: expect.stringContaining('credential set PROJECT-backup.env'),
+    remedy: expect.stringContaining('secret set PROJECT-backup.env'),
   });
   addSticky('wiki.service', '');
   expect(await item('data')).toMatchObject({

@@ -36,7 +36,7 @@ test('a replica that lacks a bundle is a problem only when it has had time to fe
   expect(await problems()).toMatchObject([
     {
       code: 'files-few-copies',
-      title: '1 file bundle has too few replicas',
+      title: '1 upload has too few replicas',
       why: `${idOf(2)} has not yet fetched web@.service:/opt/shop`,
       machines: [idOf(2)],
     },

@@ -140,7 +140,7 @@ describe('machines', () => {
       reason: 'many are absent',
       at: 1,
     });
-    expect(await titles()).toEqual(['The brake has stopped failover']);
+    expect(await titles()).toEqual(['Failover is paused']);
   });
 
   test('a sticky unit waits for the machine with its data, also if it is not assigned there', async () => {

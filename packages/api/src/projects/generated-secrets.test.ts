@@ -119,14 +119,14 @@ test('a confined project gets only its own ports and names', async () => {
   const ports = [{ first: 8000, last: 8009 }];
   await setLimits(context, 'shop', { memoryBytes: 2 ** 33, milliCpus: 2000, units: 3, ports });
   expect(await apply([service('shop-a', 'GenerateSecret=blog-env')])).toContain(
-    'is not a credential of shop',
+    'is not a secret of shop',
   );
   await apply([database(), service('shop-a', 'Ports=8000')]);
   expect(await storedFile()).toContain('\nPorts=8001\n');
 });
 
 test.each([
-  ['a/b', 'cannot be the name of a credential'],
+  ['a/b', 'cannot be the name of a secret'],
   ['route-tls.a', 'belongs to the proxy'],
   ['one two', 'give each secret a line of its own'],
   ['a {password}', '{password} is not known'],

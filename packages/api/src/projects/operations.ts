@@ -127,7 +127,7 @@ export const projectOperations = defineOperations({
       },
     },
     DELETE: {
-      summary: 'Forgets what a project follows, until a timer syncs it again.',
+      summary: 'Clears what a project follows, until a timer syncs it again.',
       errors: ['conflict', 'not-found', 'store-full'],
       handle: (exchange, context) => removeProjectSource(context, projectInPath(exchange)),
     },

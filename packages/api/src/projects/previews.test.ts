@@ -189,7 +189,7 @@ describe('previews', () => {
       units: 10,
       ports: [{ first: 9200, last: 9219 }],
     });
-    expect(warnings).toContainEqual(expect.stringMatching(/these credentials: pr3-blog-key$/));
+    expect(warnings).toContainEqual(expect.stringMatching(/these secrets: pr3-blog-key$/));
   });
 
   test('they are not enabled beside a project whose data they would take over', async () => {

@@ -42,7 +42,7 @@ export const restoreOperations = defineOperations({
   '/v1/restore': {
     GET: {
       ...snapshotRead,
-      summary: 'Returns what accepting a restore will do, or which units are kept after it.',
+      summary: 'Returns what accepting a restore will do, or which units are unmanaged after it.',
       handle: async (exchange, context) => {
         const isOpen = (await context.units.cluster()).snapshot().restore?.hold === 'held';
         const refusal = isOpen ? await restoreAcceptanceBlocker(context) : null;
@@ -70,7 +70,7 @@ export const restoreOperations = defineOperations({
   },
   '/v1/kept/release': {
     POST: {
-      summary: "Releases kept instances, so that the cluster's records apply to them (202).",
+      summary: "Releases unmanaged instances, so that the cluster's records apply to them (202).",
       errors: ['conflict', 'restore-held', 'store-full'],
       handle: postRelease,
     },

@@ -189,7 +189,7 @@ describe('a kept unit', () => {
     for await (const line of client.wait({ ...request, afterRevision })) lines.push(line);
     expect(lines.at(-1)).toMatchObject({
       done: 0,
-      pending: [{ why: expect.stringContaining('kept') }],
+      pending: [{ why: expect.stringContaining('unmanaged') }],
     });
   });
 
@@ -212,7 +212,7 @@ describe('a kept unit', () => {
     const plan = async (version: number, reset = false) =>
       (await client.planProject('shop', { units: [{ ...web, file: fileOf(version) }], reset }))
         .changes;
-    const byHand = 'kept since the restore';
+    const byHand = 'unmanaged since the restore';
     expect(await plan(1)).toMatchObject([{ action: 'keep', byHand }]);
     expect(await plan(1, true)).toMatchObject([{ action: 'update', isRestarted: true, byHand }]);
     expect(await plan(2)).toMatchObject([{ action: 'update', isRestarted: false, byHand: null }]);

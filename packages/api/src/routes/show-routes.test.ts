@@ -175,7 +175,7 @@ test('a certificate is a problem in the last sixth of its life, and after it', a
   ]);
   routed.certify(3, 'own');
   expect(await problems()).toMatchObject([
-    { code: 'route-certificate-expiring', remedy: has('credential set route-tls.shop') },
+    { code: 'route-certificate-expiring', remedy: has('secret set route-tls.shop') },
   ]);
 });
 

@@ -89,7 +89,7 @@ async function readLogins({ units }: ControlContext, { unit, file }: ImageQuery)
     if (!stored)
       throw new RequestError(
         'refused',
-        `the login ${name} is not set: use "musterctl credential set ${name}"`,
+        `the login ${name} is not set: use "musterctl secret set ${name}"`,
       );
     logins.push({ name, value: Buffer.from(stored.value).toString() });
   }

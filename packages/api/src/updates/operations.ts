@@ -101,7 +101,7 @@ export const osUpdateOperations = defineOperations({
   '/v1/updates/{group}/packages': {
     POST: {
       changesUnits: true,
-      summary: "Starts, accepts, abandons or undoes the rollout of a group's package updates.",
+      summary: "Starts, accepts, abandons or rolls back the rollout of a group's package updates.",
       errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
       handle: async (exchange, context) => {
         const { action } = await readValidJson(exchange, schemas.packageActionRequest);

@@ -28,7 +28,7 @@ export const diskOperations = defineOperations({
   },
   '/v1/machines/{id}/disk/free': {
     POST: {
-      summary: 'Removes the caches, images and file bundles that a machine does not need.',
+      summary: 'Removes the caches, images and uploads that a machine does not need.',
       isLocal: true,
       errors: peerErrors,
       handle: (exchange, context) =>
@@ -40,7 +40,7 @@ export const diskOperations = defineOperations({
   },
   '/v1/old-revisions': {
     DELETE: {
-      summary: 'Removes the old revisions of all projects, as far as that frees file bundles.',
+      summary: 'Removes the old revisions of all projects, as far as that frees uploads.',
       description: 'The running revision, the last working one and the one before them stay.',
       errors: ['older-version'],
       handle: removeOldRevisions,
@@ -58,7 +58,7 @@ export const diskOperations = defineOperations({
   '/v1/local/disk/free': {
     POST: {
       roles: ['server'],
-      summary: 'Removes the caches, images and file bundles that this machine does not need.',
+      summary: 'Removes the caches, images and uploads that this machine does not need.',
       isLocal: true,
       worksOnWorkers: true,
       errors: ['refused'],

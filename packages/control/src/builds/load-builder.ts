@@ -101,7 +101,7 @@ function limitsProblem(
 ): string | null {
   const { project } = limits;
   if (!allowedMachines(snapshot, limits).includes(machine))
-    return `machine ${machine} is absent, or the limits of ${project} do not allow it`;
+    return `machine ${machine} is down, or the limits of ${project} do not allow it`;
   if (memoryBytes > limits.memoryBytes)
     return `it asks for ${formatBytes(memoryBytes)} of memory, and the quota of ${project} is ${formatBytes(limits.memoryBytes)}: lower "memory:" under "build:" in muster.yaml, or have an admin raise the quota with "musterctl limits set"`;
   const builders = [...snapshot.units.keys()].filter((name) => builderProjectOf(name) === project);
@@ -114,7 +114,7 @@ function contentProblem({ files, hiddenVariables = [] }: BuilderRequest): string
     const { destination } = file;
     // Outside of the sandbox's private /srv, systemd would create the mount point on the host.
     if (destination.length > 255 || !/^\/srv(?:\/\.?\w[\w.@-]*)+$/.test(destination))
-      return `${quoted(destination)} is not a plain path below /srv, which a project with limits needs: correct "files:" under "build:" in muster.yaml`;
+      return `${quoted(destination)} is not a plain path below /srv, which a sandboxed project needs: correct "files:" under "build:" in muster.yaml`;
     // A link in the outer bundle could redirect the inner mount.
     const outer = files.find(
       (other) => other !== file && pathBelow(other.destination, destination) !== null,

@@ -109,7 +109,7 @@ export function unitCredentialWarnings(
   const unset = named.flatMap(({ name, isOptional, isSecret }) => {
     if (credentials.has(name) || willBeSet?.(name) || (isOptional && !isSecret)) return [];
     const unless = isOptional ? ', unless podman has that secret on the machines' : '';
-    return `${name} is not set: musterctl credential set ${name}${unless}`;
+    return `${name} is not set: musterctl secret set ${name}${unless}`;
   });
   const excess = excessOf(unit, text, (name) => credentials.get(name)?.size);
   return excess === null ? unset : [...unset, `it cannot start: ${excess}`];
@@ -143,5 +143,5 @@ function excessOf(
   const bytes = loaded.reduce((sum, [id, name]) => sum + id.length + (sizeOf(name) ?? 0), 0);
   if (bytes <= maxCredentialBytes) return null;
   const names = shortList([...new Set(loaded.map(([, name]) => name))].sort());
-  return `its credentials (${names}) have ${bytes} bytes with their names, and systemd loads at most ${maxCredentialBytes} for a unit; let it read a large one from /run/credstore/NAME instead`;
+  return `its secrets (${names}) have ${bytes} bytes with their names, and systemd loads at most ${maxCredentialBytes} for a unit; let it read a large one from /run/credstore/NAME instead`;
 }

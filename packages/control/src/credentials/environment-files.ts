@@ -102,7 +102,7 @@ export async function checkEnvironmentReaders(
     });
     if (stored === null) continue;
     const { lines, isHarmful } = describeFindings(name, stored.value);
-    const remedy = `${unit.name} would read ${name}: correct it with "musterctl credential set ${name}", or say --force`;
+    const remedy = `${unit.name} would read ${name}: correct it with "musterctl secret set ${name}", or say --force`;
     if (isHarmful && mayRefuse) refusals.push(...lines, remedy);
     else ofUnit.push(...lines);
   }

@@ -63,7 +63,7 @@ function readParts(text: string): { key: KeyObject; certificates: X509Certificat
   const chain = labelled(/^CERTIFICATE$/);
   const both = 'put the key and the chain into one file, as with "cat key.pem chain.pem"';
   if (key === undefined) return `has no private key: ${both}`;
-  if (secondKey !== undefined) return 'has several private keys: set one credential for each';
+  if (secondKey !== undefined) return 'has several private keys: set one secret for each';
   if (chain.length === 0) return `has no certificate: ${both}`;
   if (chain.length > maxCertificates)
     return `has more than ${maxCertificates} certificates: give only the chain of its key`;

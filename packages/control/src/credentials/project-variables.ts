@@ -102,7 +102,7 @@ async function tryChangeVariables(
   if (variables.some(({ value }) => value !== null))
     warnings.push(...checkPoolVariables(snapshot, project));
   if (stored?.credential.isOnTrial && use.readers.length > 0 && differing.length > 0)
-    warnings.push('the last change is still being rolled out, so a rollback takes back both');
+    warnings.push('the last change is still being rolled out, so a rollback reverts both');
 
   const write = {
     name: secret,
@@ -136,7 +136,7 @@ function assertReadable(
     if (value === null) continue;
     if (isCompose) throw new RequestError('refused', describeEnvUnusedByCompose(project));
     if (other === undefined || !variableNeedsQuotes(value)) continue;
-    const message = `${name} needs systemd's quotes, but ${other} does not read ${variablesSecretOf(project)} with EnvironmentFile= in [Service]: change the unit, or store the whole file with "musterctl credential set"`;
+    const message = `${name} needs systemd's quotes, but ${other} does not read ${variablesSecretOf(project)} with EnvironmentFile= in [Service]: change the unit, or store the whole file with "musterctl secret set"`;
     throw new RequestError('refused', message);
   }
 }

@@ -64,7 +64,7 @@ export function renderCredentialRestarts(
   const turns = due.length === 0 ? null : explainer.waiting(snapshot, due);
   const progressOf = (copy: Assignment): Progress => {
     if (snapshot.machines.get(copy.machine)?.awaySince !== null) {
-      return { state: 'skipped', reason: 'its machine is absent or away' };
+      return { state: 'skipped', reason: 'its machine is down or away' };
     }
     if (copy.run != null && copy.run.outcome !== 'open')
       return afterRun(snapshot, copy, credential);

@@ -19,7 +19,7 @@ export function renderProxyCredentialStatus(
 ): Loading {
   const valueRevision = credential.modRevision;
   const unused = (reason: string): Loading => ({ valueRevision, unused: reason, machines: [] });
-  if (isRestorePending(snapshot.restore)) return unused('the cluster is on hold after a restore');
+  if (isRestorePending(snapshot.restore)) return unused('scheduling is paused after a restore');
   const proxy = findProxyUnit(snapshot);
   if (proxy?.unit.desiredState !== 'launched') return unused('no unit with Proxy= is launched');
   if (proxy.ingressMachines.length === 0) return unused(`no machine has ${proxy.unit.name}`);
@@ -67,7 +67,7 @@ function progressOf(
   revision: Revision,
 ): Progress {
   if (machines.get(machine)?.awaySince !== null)
-    return { state: 'skipped', reason: 'the machine is absent or away' };
+    return { state: 'skipped', reason: 'the machine is down or away' };
   const report = proxies.get(machine);
   if (report === undefined) return { state: 'waiting', reason: 'its proxy has not started' };
   const isCurrent = report.revision >= revision;

@@ -198,11 +198,11 @@ export async function removeCredential(
 }
 
 export function credentialNotSetError(name: string): NotFoundError {
-  return new NotFoundError(`the credential ${name} is not set; see "musterctl credential list"`);
+  return new NotFoundError(`the secret ${name} is not set; see "musterctl secret list"`);
 }
 
 function busy(name: string): ConflictError {
-  return new ConflictError(`the credential ${name} is being changed by others, try again`);
+  return new ConflictError(`the secret ${name} is being changed by others, try again`);
 }
 
 const maxCredentials = 32;
@@ -267,6 +267,6 @@ function isFull({ credentials }: ClusterSnapshot, project: string, wanted: strin
 }
 
 function tooMany(project: string): RequestError {
-  const message = `project ${project} can have ${maxCredentials} credentials: remove one, or put several values into one`;
+  const message = `project ${project} can have ${maxCredentials} secrets: remove one, or put several values into one`;
   return new RequestError('conflict', message);
 }

@@ -103,7 +103,7 @@ export function noBundleReplicaError(snapshot: ClusterSnapshot | null): RequestE
     snapshot?.bundleReplicas?.machines.filter((id) => !snapshot.machines.has(id)) ?? [];
   const why =
     absent.length > 0
-      ? `the machines that keep files are absent (${absent.join(', ')}): bring one back`
+      ? `the machines that keep files are down (${absent.join(', ')}): bring one back`
       : 'no machine keeps files: that takes a machine that runs units, is a server if the cluster has servers, and has a TCP address in api.listen unless it is the only one';
   return new RequestError('no-keeper', why);
 }

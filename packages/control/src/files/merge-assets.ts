@@ -77,7 +77,7 @@ async function buildBundle(
   try {
     manifest = mergeEarlierAssets(own, earlier);
   } catch (cause) {
-    const message = `a file bundle cannot take the assets of earlier versions, because ${messageOf(cause)}: name a smaller folder in Assets=`;
+    const message = `an upload cannot take the assets of earlier versions, because ${messageOf(cause)}: name a smaller folder in Assets=`;
     throw new RequestError('refused', message, { cause });
   }
   const noFiles = { selection: buildSelection(manifest, () => false), chunks: Readable.from([]) };
@@ -88,6 +88,6 @@ async function buildBundle(
 }
 
 function throwMissing(digest: Digest): never {
-  const message = `the server lacks the file bundle ${digest.slice(0, 12)}, which Assets= needs: try again`;
+  const message = `the server lacks the upload ${digest.slice(0, 12)}, which Assets= needs: try again`;
   throw new RequestError('tree-missing', message);
 }

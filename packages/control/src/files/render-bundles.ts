@@ -44,7 +44,7 @@ export function renderBundles(
 export function renderBundle(snapshot: ClusterSnapshot, digest: Digest): BundleBody {
   const bundle = snapshot.bundles.get(digest);
   if (bundle === undefined)
-    throw new NotFoundError(`the cluster has no tree ${digest.slice(0, 12)}`);
+    throw new NotFoundError(`the cluster has no upload ${digest.slice(0, 12)}`);
   const holders = machinesWithBundle(snapshot, digest).map(({ id, apiUrl }) => {
     return { machine: id, apiUrl, isKeeper: isBundleReplica(snapshot, id) };
   });

@@ -159,7 +159,7 @@ function assertEnforceable(
       const machine = machines.get(id);
       if (machine === undefined)
         refuse(
-          `${name} is on the absent machine ${id}, which may be unable to enforce --connect: wait for it, or say --force`,
+          `${name} is on machine ${id}, which is down and may be unable to enforce --connect: wait for it, or say --force`,
         );
       const mismatch = isolationMismatch(limits, machine);
       if (mismatch !== null)
@@ -242,7 +242,7 @@ function warningsOf(
   );
   if (stored === null && credentials.length > 0)
     warnings.push(
-      `the deployers of ${project} can read and replace these credentials: ${shortList(credentials)}`,
+      `the deployers of ${project} can read and replace these secrets: ${shortList(credentials)}`,
     );
   return warnings;
 }

@@ -18,7 +18,7 @@ import { apiPort } from '@muster/trust';
 const reservedPorts: readonly (readonly [PortSpan, string])[] = [
   [{ first: 0, last: unprivilegedPorts.first - 1 }, 'root'],
   [{ first: apiPort, last: apiPort + 2 }, 'musterd and etcd'],
-  [autoPortRange, 'Ports=auto outside of confined projects'],
+  [autoPortRange, 'Ports=auto outside of sandboxed projects'],
 ];
 
 /** `route-` prefixes the proxy's credentials. The others are systemd's slices or folders. */
@@ -69,7 +69,7 @@ export function overlappingPorts(
 
 function nameProblem(project: string): string | null {
   if (!isConfinableProjectName(project))
-    return `project ${project} cannot be confined: choose a name with single dashes between its words`;
+    return `project ${project} cannot be sandboxed: choose a name with single dashes between its words`;
   const hasUsablePrefix = isProjectUnitName(project, `${projectNamePrefix(project)}a.service`);
   if (hasUsablePrefix && !reservedProjects.test(project)) return null;
   return `names that begin with ${projectNamePrefix(project)} belong to systemd or muster: choose another name for the project`;

@@ -39,7 +39,7 @@ export function describeStepsToLimits(snapshot: ClusterSnapshot, limits: Project
     secret &&
       !isGeneratedBackupSecret(secret) &&
       `Make sure that you have a copy of ${secret.name} for its snapshots. New ones go to the cluster's storage.`,
-    secret && `Keep the storage's keys from deployers: musterctl credential remove ${secret.name}`,
+    secret && `Keep the storage's keys from deployers: musterctl secret remove ${secret.name}`,
     'Repeat this command, which then sets the limits.',
     ...new Set(units.flatMap((unit) => handOverSteps(snapshot, project, unit))),
     'Start the project again: musterctl apply DIRECTORY',
@@ -47,7 +47,7 @@ export function describeStepsToLimits(snapshot: ClusterSnapshot, limits: Project
   ].filter((step) => typeof step === 'string' && step !== '');
 
   return [
-    `project ${project} exists, and its units are not confined. These steps keep its secrets and the data of its sticky units, but it is down from the destroy to the apply:`,
+    `project ${project} exists, and its units are not sandboxed. These steps keep its secrets and the data of its stateful units, but it is down from the destroy to the apply:`,
     ...steps.map((step, index) => `  ${index + 1}. ${step}`),
   ].join('\n');
 }

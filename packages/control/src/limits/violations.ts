@@ -70,7 +70,7 @@ export function describeConfinementViolation(
     kind === 'prefix'
       ? `only an apply of ${project} can create it or change its file`
       : `choose another ${kind}, or move the unit into that project`;
-  return `${unit} has the ${kind} ${what}, which belongs to the confined project ${project}: ${remedy}`;
+  return `${unit} has the ${kind} ${what}, which belongs to the sandboxed project ${project}: ${remedy}`;
 }
 
 /** Returns why a unit outside the confined projects must not get this file, or null if it may. */
@@ -78,7 +78,7 @@ export function confinedResourceConflict(owners: Owners, unit: UnitNameAndFile):
   const trespass = findConfinementViolation(owners, unit);
   if (trespass !== null) return describeConfinementViolation(unit.name, trespass);
   if (readConfinedMark(unit.text) === null) return null;
-  return `${unit.name} has Confined= in [X-Muster], which only muster writes: remove that line, or apply the unit in its project with limits`;
+  return `${unit.name} has Confined= in [X-Muster], which only muster writes: remove that line, or apply the unit in its sandboxed project`;
 }
 
 /** Whether the unit is named like the project, or has a directory that is. */
@@ -117,7 +117,7 @@ export function projectNameConflict(
     if (other !== undefined) {
       return isMarked(unit)
         ? `${uses} outside the project: choose a name that begins with ${projectNamePrefix(project)}`
-        : `${uses} of the confined project ${project}: choose another name, or apply the unit in that project`;
+        : `${uses} of the sandboxed project ${project}: choose another name, or apply the unit in that project`;
     }
     // A deployer may have left code in the directory, which an outside unit would run as root.
     const isFirst = !users.some((each) => hasProjectDirectory(project, each));

@@ -93,7 +93,7 @@ export function checkedPreviewLimits(snapshot: ClusterSnapshot, project: string)
 function assertNoStorageKeys({ credentials }: ClusterSnapshot, project: string): void {
   for (const [name, credential] of credentials) {
     if (!hasProjectPrefix(project, name) || !isGeneratedBackupSecret(credential)) continue;
-    const message = `the deployers of ${project} could read the keys of the backup storage in ${name}: first run "musterctl credential remove ${name}"`;
+    const message = `the deployers of ${project} could read the keys of the backup storage in ${name}: first run "musterctl secret remove ${name}"`;
     throw new RequestError('refused', message);
   }
 }

@@ -108,7 +108,7 @@ async function writePin(
   assertFeatureSupported(snapshot, 'sticky');
   const before = snapshot.pins.get(name);
   const hostname = snapshot.machines.get(machine)?.hostname;
-  if (hostname === undefined) throw notNow(name, `machine ${machine} is absent`);
+  if (hostname === undefined) throw notNow(name, `machine ${machine} is down`);
   const corrupt = snapshot.corrupt.find(({ key }) => key.endsWith(`/home/${name}`));
   if (corrupt !== undefined)
     throw notNow(name, `${corrupt.key} does not parse: repair it with etcdctl`);

@@ -33,7 +33,7 @@ export function planDataMove(
   if (!snapshot.units.has(name)) throw new NotFoundError(`unit "${name}" does not exist`);
   assertFeatureSupported(snapshot, 'dataMoves');
   if (!factsOf(name).isSticky)
-    throw refusal('it lacks Sticky=yes; add that, or name the sticky unit that it follows');
+    throw refusal('it lacks Sticky=yes; add that, or name the stateful unit that it follows');
   const busy = dataOperationRefusal(snapshot, [name]);
   if (busy !== null) throw refusal(busy);
   const [holder] = holderAssignmentsOf(snapshot, name);

@@ -126,8 +126,8 @@ function isLossRemoved(view: ClusterView, machine: string): boolean {
 function presentError(machine: string, { machines }: ClusterSnapshot): RequestError {
   const isAway = machines.get(machine)?.awaySince != null;
   const why = isAway
-    ? 'its musterd was stopped, and its units may run on until the machine counts as absent'
+    ? 'its musterd was stopped, and its units may run on until the machine counts as down'
     : 'it is present';
-  const message = `machine ${machine} cannot be forgotten: ${why}; only a machine that is absent can`;
+  const message = `machine ${machine} cannot be removed: ${why}; only a machine that is down can`;
   return new RequestError('machine-present', message);
 }

@@ -272,7 +272,7 @@ async function mergeAssetsAndApply(
   const merged = await withTimeout(merging, undoMergeMs, realTimer).catch(messageOf);
   if (merged instanceof Map) return applyProject(writer, name, request, merged);
   const why = typeof merged === 'string' ? merged : 'their replicas were not stored in time';
-  const warnings = [`the assets of the undone version are not kept: ${why}`];
+  const warnings = [`the assets of the version that was rolled back are not kept: ${why}`];
   return { ...(await applyProject(writer, name, request, null)), warnings };
 }
 

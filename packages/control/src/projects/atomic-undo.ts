@@ -42,7 +42,7 @@ export async function undoFailedRevisions(
     const results = await Promise.allSettled(due.map((each) => settle(context, snapshot, each)));
     for (const result of results) if (result.status === 'rejected') throw result.reason;
   };
-  const onFailure = warnOnce(log, 'undoing a failed revision failed, will try again');
+  const onFailure = warnOnce(log, 'rolling back a failed revision failed, will try again');
   // A pass computes whole rollouts, so it must not take much of the scheduler's time.
   const restMs = (passMs: number): number => Math.max(500, 10 * passMs);
   const loop = new ReconcileLoop({ clock, pass, resyncMs: 60_000, restMs, onFailure });
@@ -85,7 +85,7 @@ async function settle(
   if (why === null || project === undefined) return;
   const refused = { ...project, notUndone: { number, why } };
   if (await context.units.projects.switchTo({ project: refused, revision: null, expired: [] }))
-    context.log.warn({ project: name, number, why }, 'a failed revision is not undone');
+    context.log.warn({ project: name, number, why }, 'a failed revision is not rolled back');
 }
 
 /** Returns the refusal, or null if the undo is stored. */
@@ -116,6 +116,6 @@ async function undo(
   if ('refusal' in planned) return planned.refusal;
   const stored = await applyProject(writer, project, { ...planned.request, plan: planned.plan.id });
   const { warnings } = stored;
-  context.log.info({ project, ...writer.undoes, warnings }, 'a failed revision is undone');
+  context.log.info({ project, ...writer.undoes, warnings }, 'a failed revision is rolled back');
   return null;
 }

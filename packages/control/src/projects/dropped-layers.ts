@@ -15,7 +15,7 @@ export function droppedLayerRefusals({ snapshot, due, wanted, request }: Revisio
       .filter((layer) => !kept.includes(layer))
       .map(
         (layer) =>
-          `${templateOrName(name)} would lose the layer "${layer}": name its folder too, or say --force`,
+          `${templateOrName(name)} would lose the overlay "${layer}": name its folder too, or say --force`,
       );
   });
   return [...new Set(refusals)];

@@ -73,7 +73,7 @@ export async function neededBySecretRefusals(
       const host = hostNames.find((name) => words.has(name));
       if (host === undefined) continue;
       refusals.push(
-        `${describeRemoval(draft, unit)}, but ${host} is in the secret ${secret} of ${shortList([...users].sort())}: keep it, or first change the secret with "musterctl credential set --no-restart ${secret}". ${forceAdvice(draft)}`,
+        `${describeRemoval(draft, unit)}, but ${host} is in the secret ${secret} of ${shortList([...users].sort())}: keep it, or first change the secret with "musterctl secret set --no-restart ${secret}". ${forceAdvice(draft)}`,
       );
     }
   }

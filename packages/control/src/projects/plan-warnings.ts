@@ -176,7 +176,7 @@ function destroyedProjectWarner({ snapshot, destroyed, next }: RevisionDraft) {
   return (unit: string): string[] => [
     ...unused
       .filter(([, users]) => users.has(unit))
-      .map(([name]) => `the secret ${name} stays: musterctl credential remove ${name}`),
+      .map(([name]) => `the secret ${name} stays: musterctl secret remove ${name}`),
     ...dataRemovalHint(snapshot, unit),
     ...(snapshot.runs.has(unit) ? [ofRuns] : []),
   ];

@@ -79,7 +79,7 @@ function isPortTaken(
 /** The clients would lose a unit that gets another port than their secret has. */
 function assertHasPort(value: Buffer, { name, unit, port }: PlannedSecret): void {
   if (new RegExp(`\\b${port}\\b`).test(value.toString())) return;
-  const remedy = `write the secret's port in Ports=, or change it with "musterctl credential set --no-restart ${name}"`;
+  const remedy = `write the secret's port in Ports=, or change it with "musterctl secret set --no-restart ${name}"`;
   const message = `${unit} gets the port ${port}, which the secret ${name} does not have: ${remedy}`;
   throw new RequestError('refused', message);
 }

@@ -35,7 +35,7 @@ const nothing = {
 } as const;
 
 const addedByHand = 'added by hand';
-const keptByHand = 'kept since the restore';
+const keptByHand = 'unmanaged since the restore';
 const handVerbs = { inactive: 'unloaded', loaded: 'stopped', launched: 'started' } as const;
 
 /** Describes what a draft would do to each unit, but not where units would go. Pure. */

@@ -272,7 +272,7 @@ function restored(
   for (const [name, { hash }] of units) {
     const text = snapshot.files.get(hash);
     if (text === undefined) {
-      const message = `the file of ${name} in revision ${number} is missing in the store: apply the directory as it was then`;
+      const message = `the file of ${name} in revision ${number} is missing in etcd: apply the directory as it was then`;
       throw new RequestError('content-missing', message);
     }
     files.set(hash, text);

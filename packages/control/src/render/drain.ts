@@ -49,7 +49,7 @@ export function machineDrainBlocker(
 ): string | null {
   const machine = machines.get(id);
   if (leader === null) return 'there is no leader';
-  if (machine === undefined) return 'the machine is absent';
+  if (machine === undefined) return 'the machine is down';
   return machine.awaySince === null ? null : 'musterd was stopped there';
 }
 

@@ -331,7 +331,7 @@ function renderOlder(
   if (feature === 'checks') return { olderMachines: older, ignoredByOlder: 'checks and rollbacks' };
   if (feature === 'once') return { olderMachines: older, ignoredByOlder: 'units with Once=yes' };
   if (feature !== 'sticky') return { olderMachines: older };
-  return { olderMachines: older, ignoredByOlder: 'credentials and Sticky=' };
+  return { olderMachines: older, ignoredByOlder: 'secrets and Sticky=' };
 }
 
 /** Returns the newest of the features that the cluster uses. */

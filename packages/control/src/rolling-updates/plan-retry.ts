@@ -114,7 +114,7 @@ function restartOf(snapshot: ClusterSnapshot, unit: Unit, origin: Origin): UnitW
   if (machines.length === 0) return null;
   const file = snapshot.files.get(hash);
   if (file === undefined) {
-    const message = `the content of unit "${name}" (${hash}) is missing in the store: submit it again`;
+    const message = `the content of unit "${name}" (${hash}) is missing in etcd: submit it again`;
     throw new RequestError('content-missing', message);
   }
   const kept = new Set(holders.map(({ machine }) => machine));

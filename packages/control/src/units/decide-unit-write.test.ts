@@ -243,7 +243,7 @@ test.each<[string, Partial<CheckedUnitRequest>, Partial<UnitWriteContext>, strin
     'content that is missing in the store is an error',
     { desiredState: 'launched' },
     { current: stored('inactive', { file: null }) },
-    '409 the content of unit "web.service" (old) is missing in the store: submit it again',
+    '409 the content of unit "web.service" (old) is missing in etcd: submit it again',
   ],
   [
     'content that is missing in the store is written again',

@@ -337,7 +337,7 @@ function chooseContent(
   }
   if (given !== null) return given;
   if (current.file !== null) return { hash: current.unit.hash, text: current.file };
-  const message = `the content of unit "${request.name}" (${current.unit.hash}) is missing in the store: submit it again`;
+  const message = `the content of unit "${request.name}" (${current.unit.hash}) is missing in etcd: submit it again`;
   return refuse(request, 'content-missing', message);
 }
 
@@ -387,6 +387,6 @@ export function decideKeptUnitWrite(
   const [why, way] = isUnknown
     ? ['the cluster lacks', `"musterctl destroy ${name}" ends it`]
     : ['this would replace', `"musterctl accept --replace ${name}" lets the backup win`];
-  const reason = `it is kept since the restore, with a file that ${why}: "musterctl accept --save DIR" writes that out, "musterctl start --replace FILE" gives it another one, and ${way}`;
+  const reason = `it is unmanaged since the restore, with a file that ${why}: "musterctl accept --save DIR" writes that out, "musterctl start --replace FILE" gives it another one, and ${way}`;
   return { type: 'refused', problem: unitRefusal(name, 'kept', reason) };
 }

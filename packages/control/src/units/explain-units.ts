@@ -99,10 +99,10 @@ function withRestoreNotes(
   return {
     unit,
     status: 'placed',
-    reason: `it is kept on ${shortList(ids)} since the restore`,
+    reason: `it is unmanaged on ${shortList(ids)} since the restore`,
     notes: [
       ...hold,
-      'a kept unit has no failover, and ends with a reboot',
+      'an unmanaged unit has no failover, and ends with a reboot',
       `"musterctl accept --save DIR" writes out its file, and "musterctl accept --replace ${unit}" lets the backup win`,
     ],
     machines: [...keeping, ...others].sort((a, b) => (a.machine < b.machine ? -1 : 1)),

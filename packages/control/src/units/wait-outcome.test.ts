@@ -174,7 +174,7 @@ test.each<[string, AwaitedUnitState, Row, string]>([
     'the selected machine is away',
     'launched',
     { only: ['m2'], isGlobal: true, away: ['m2'], assignments: [{}, { machine: 'm2' }] },
-    'pending: m2 is absent or away',
+    'pending: m2 is down or away',
   ],
   [
     'inactive with an unknown result',
@@ -251,7 +251,7 @@ test.each<[string, AwaitedUnitState, Row, string]>([
       assignments: [{ machine: 'm2', restarts: 7 }, { machine: 'm1' }],
       states: [{ machine: 'm1' }],
     },
-    'done m1 not waited for, because absent or away: m2',
+    'done m1 not waited for, because down or away: m2',
   ],
   [
     'a global unit does not wait for a machine that is away',
@@ -262,7 +262,7 @@ test.each<[string, AwaitedUnitState, Row, string]>([
       assignments: [{ machine: 'm1' }, { machine: 'm2' }],
       states: [{ machine: 'm1' }, { machine: 'm2', activeState: 'failed' }],
     },
-    'done m1 not waited for, because absent or away: m2',
+    'done m1 not waited for, because down or away: m2',
   ],
   [
     'a global unit without assignments is pending while a machine matches',
@@ -274,7 +274,7 @@ test.each<[string, AwaitedUnitState, Row, string]>([
     'a global unit whose machines are all gone',
     'launched',
     { isGlobal: true, noMachine: true, present: [], assignments: [{}] },
-    'done not waited for, because absent or away: m1',
+    'done not waited for, because down or away: m1',
   ],
   [
     'a global unit is stopped without a machine that is absent',
@@ -286,7 +286,7 @@ test.each<[string, AwaitedUnitState, Row, string]>([
       assignments: [loaded, { machine: 'm2' }],
       states: [idle],
     },
-    'done m1 not waited for, because absent or away: m2',
+    'done m1 not waited for, because down or away: m2',
   ],
   [
     'a unit that is not global waits for its machine, or for another one',

@@ -108,7 +108,7 @@ function whenPlaced(
     const requested = all.filter(({ machine }) => selected.includes(machine));
     if (requested.length === 0) return failed(null, `it is not on ${selected.join(', ')} any more`);
     const gone = requested.find(({ machine }) => !isPresent(subject, machine));
-    if (gone !== undefined) return pending(`${gone.machine} is absent or away`);
+    if (gone !== undefined) return pending(`${gone.machine} is down or away`);
     return onMachines(requested, records, until);
   }
   // A global unit stays assigned to machines that are absent or away, which cannot report.
@@ -151,7 +151,7 @@ function isPresent({ machines }: AwaitedUnit, id: string): boolean {
 function skippedNote(skipped: readonly Assignment[]): string | null {
   if (skipped.length === 0) return null;
   const names = skipped.map(({ machine }) => machine).sort();
-  return `not waited for, because absent or away: ${names.join(', ')}`;
+  return `not waited for, because down or away: ${names.join(', ')}`;
 }
 
 /** Returns null when the unit has reached the state on this machine. */
@@ -217,7 +217,7 @@ function hasReached(state: UnitState, until: 'loaded' | 'launched'): boolean {
 }
 
 function isKept(machine: string): WaitOutcome {
-  return pending(`it is still kept on ${machine} since the restore; see "musterctl accept"`);
+  return pending(`it is still unmanaged on ${machine} since the restore; see "musterctl accept"`);
 }
 
 function waitsForClients(machine: string): WaitOutcome {

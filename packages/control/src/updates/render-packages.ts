@@ -110,7 +110,7 @@ export function renderMachinePackages(snapshot: ClusterSnapshot, machine: Machin
   if (undo?.state === 'rebooted' && !isStopped)
     return { packages, state: 'waiting', why: reasons.ready };
   if (undo?.state === 'rebooted')
-    return { packages, state: 'waiting', why: 'it has taken its update back' };
+    return { packages, state: 'waiting', why: 'it has rolled its update back' };
   const isAwaited = awaitedInstallation(snapshot, machine.id) !== undefined;
   const isCurrent = state === 'booted' || (state === 'ready' && plan.length === 0 && !isAwaited);
   const awaitsSoak = updates?.canary?.machine === machine.id && updates.begun.includes(machine.id);

@@ -120,7 +120,7 @@ function assertMayUpgrade(
   assertNoUndoRuns(snapshot, updates);
   if (updates.rollback === undefined && isForced !== true)
     throw new InvalidInputError(
-      'with rollback=off, no machine could take a failed upgrade back: add rollback=packages, or --force to upgrade without a way back',
+      'with rollback=off, no machine could roll back a failed upgrade: add rollback=packages, or --force to upgrade without a way back',
     );
 }
 
@@ -242,7 +242,7 @@ function assertNoUndoRuns(snapshot: ClusterSnapshot, updates: PackageUpdates): v
   );
   if (busy === undefined) return;
   throw notNow(
-    `${nameOf(snapshot, busy.machine)} is taking the update back: try again when \`musterctl updates\` says that it serves again`,
+    `${nameOf(snapshot, busy.machine)} is rolling the update back: try again when \`musterctl updates\` says that it serves again`,
   );
 }
 
@@ -258,18 +258,18 @@ function undone(
   assertFeatureSupported(snapshot, 'packageRollback');
   // An operator who asks for the undo does not want the automatic second attempt.
   const { retryAt: _retryAt, ...failure } = canary.failure ?? {
-    why: `${by} has asked to take it back.`,
+    why: `${by} has asked to roll it back.`,
     at,
   };
   if (unfinishedUndos(updates).length > 0) return { ...updates, canary: { ...canary, failure } };
-  if (isRolledBack(canary)) throw notNow(`${name} has taken the update back already`);
+  if (isRolledBack(canary)) throw notNow(`${name} has rolled the update back already`);
   const report = packageReportOf(snapshot, updates, machine);
   if (report === undefined || (updates.begun.includes(machine) && report.state !== 'booted'))
-    throw notNow(`${name} is absent or being updated: try again when it has rebooted`);
+    throw notNow(`${name} is down or being updated: try again when it has rebooted`);
   const refusal = undoRefusal(canary, machine, report);
   const hint = updates.rollback ? '' : '. For later updates, set rollback=packages';
   if (refusal !== null)
-    throw notNow(`${name} cannot take the update back, because ${refusal}${hint}`);
+    throw notNow(`${name} cannot roll the update back, because ${refusal}${hint}`);
   const begun = updates.begun.filter((id) => id !== machine);
   return {
     ...updates,
@@ -311,7 +311,7 @@ function started(
     };
   if (canary === undefined || canary.isAbandoned === true) return next;
   throw notNow(
-    `${nameOf(snapshot, canary.machine)} has to be repaired first, but is absent or has left the group. Bring it back, or run \`musterctl updates abandon\` to try the packages on another machine`,
+    `${nameOf(snapshot, canary.machine)} has to be repaired first, but is down or has left the group. Bring it back, or run \`musterctl updates abandon\` to try the packages on another machine`,
   );
 }
 

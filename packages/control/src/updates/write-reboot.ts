@@ -41,7 +41,7 @@ function machineToRebootOrError(snapshot: ClusterSnapshot, id: string): Machine 
   const machine = snapshot.machines.get(id);
   if (machine?.system !== undefined) return machine;
   const why =
-    machine === undefined ? 'it is absent' : "its musterd does not manage the system's own systemd";
+    machine === undefined ? 'it is down' : "its musterd does not manage the system's own systemd";
   return new RequestError('not-now', `machine ${id} cannot be rebooted: ${why}`);
 }
 

@@ -89,7 +89,7 @@ async function ask<T extends TSchema>(
   signal: AbortSignal,
 ): Promise<{ answer: BodyOf<T> } | Gap> {
   if (machine === requester.self.machineId) return { answer: await question.local() };
-  if (presence === undefined) return { code: 'absent', why: 'is absent' };
+  if (presence === undefined) return { code: 'absent', why: 'is down' };
   const { apiUrl } = presence;
   if (apiUrl === null) return failed('has no API that other machines can reach');
   // `top` asks every machine again and again, so these connections are kept.

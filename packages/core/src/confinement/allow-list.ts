@@ -80,7 +80,7 @@ function allowing(allows: NonNullable<Rule['allows']>, rule: Rule): Rule {
 const any = allowing('any', () => null);
 
 function oneOf(...values: readonly string[]): Rule {
-  const phrase = `is not allowed in a confined project: write one of ${values.join(', ')}`;
+  const phrase = `is not allowed in a sandboxed project: write one of ${values.join(', ')}`;
   return allowing(values, (value) => (values.includes(value) ? null : ['confined-value', phrase]));
 }
 
@@ -89,7 +89,7 @@ const noReservation: Rule = (value) =>
     ? null
     : [
         'confined-option',
-        'can only be 0 in a confined project: write CPUQuota=, which is also reserved',
+        'can only be 0 in a sandboxed project: write CPUQuota=, which is also reserved',
       ];
 
 const command: Rule = (value, { expand }) => {
@@ -98,7 +98,7 @@ const command: Rule = (value, { expand }) => {
   if (!/^-?[\w./][\w./-]*$/.test(expand(program))) {
     return [
       'confined-command',
-      'has to begin with a plain program in a confined project: write its name or path without quotes or specifiers, and with no prefix but "-"',
+      'has to begin with a plain program in a sandboxed project: write its name or path without quotes or specifiers, and with no prefix but "-"',
     ];
   }
   // Runs and checks expand specifiers first, and an empty instance could leave a bare ";".
@@ -195,7 +195,7 @@ const credential: Rule = (value, context) => {
   if (isOwn && rest.length === 0 && /^\w[\w.@-]*$/.test(expand(id))) return null;
   return [
     'confined-credential',
-    `is not a credential of ${project}: write LoadCredential=${prefix}NAME or LoadCredential=ID:${prefix}NAME, with only a-z, 0-9, "-" and "." in the name`,
+    `is not a secret of ${project}: write LoadCredential=${prefix}NAME or LoadCredential=ID:${prefix}NAME, with only a-z, 0-9, "-" and "." in the name`,
   ];
 };
 
@@ -210,18 +210,18 @@ const environmentFile: Rule = (value, context) => {
   if (isOwnCredentialPath(path, context) || isPlainRelativePath(path)) return null;
   return [
     'confined-credential',
-    `would be read by root: name a file beside the unit file such as app.env, a credential as /run/credstore/${context.prefix}NAME, or /run/muster/machine.env`,
+    `would be read by root: name a file beside the unit file such as app.env, a secret as /run/credstore/${context.prefix}NAME, or /run/muster/machine.env`,
   ];
 };
 
 function amount(passes: (value: string) => boolean, what: string): Rule {
-  const phrase = `is not an amount that a confined project may have: write ${what}`;
+  const phrase = `is not an amount that a sandboxed project may have: write ${what}`;
   return (value) => (passes(value) ? null : ['confined-amount', phrase]);
 }
 
 /** Allows a number that can only put the unit behind others. */
 function upTo(most: number): Rule {
-  const phrase = `is not allowed in a confined project: write a number from 0 to ${most}`;
+  const phrase = `is not allowed in a sandboxed project: write a number from 0 to ${most}`;
   return allowing({ least: 0, most }, (value) =>
     value === '0' || isPositiveIntegerUpTo(value, most) ? null : ['confined-value', phrase],
   );
@@ -317,14 +317,14 @@ const routePasswords: Rule = (value, { project, prefix, expand }) => {
   if (isProjectOwnedName(project, expand(value))) return null;
   return [
     'confined-credential',
-    `is not a credential of ${project}: write RouteAuth=${prefix}NAME, with only a-z, 0-9, "-" and "." in the name`,
+    `is not a secret of ${project}: write RouteAuth=${prefix}NAME, with only a-z, 0-9, "-" and "." in the name`,
   ];
 };
 
 const generatedSecret: Rule = (value, { project, prefix }) => {
   if (isProjectOwnedName(project, splitAtSpacesAndTabs(value)[0] ?? '')) return null;
   const remedy = `write GenerateSecret=${prefix}NAME`;
-  return ['confined-credential', `is not a credential of ${project}: ${remedy}`];
+  return ['confined-credential', `is not a secret of ${project}: ${remedy}`];
 };
 
 /** Destinations must be in the sandbox's private /srv, or systemd would create them on the host. */
@@ -336,7 +336,7 @@ function destinationFault(
   if (path.length > 255 || !/^\/srv(?:\/\.?\w[\w.@-]*)+$/.test(path)) {
     return [
       'confined-files',
-      `needs a plain destination below /srv in a confined project: write it like Files=../dist:/srv/${project}`,
+      `needs a plain destination below /srv in a sandboxed project: write it like Files=../dist:/srv/${project}`,
     ];
   }
   // Nested destinations are refused, as a symlink in the outer one could redirect the inner mount.

@@ -83,7 +83,7 @@ function confineLines(
   const isOtherTarget = type === 'target' && name !== togetherTargetName(limits.project);
   if (sections === undefined || isOtherTarget || quadletTypeIn(file) !== null) {
     const message =
-      'a confined project has only services, timers and sockets, and no containers: write a .service, and bring its program with Files=';
+      'a sandboxed project has only services, timers and sockets, and no containers: write a .service, and bring its program with Files=';
     return refused(confinementUnitRefusal(name, 'confined-type', message));
   }
   const forced = [...sandboxOptions(type, file, limits), confinementMarkOption(limits.project)];
@@ -140,12 +140,12 @@ export function confinementWarnings(text: string | undefined): string[] {
   const warnings: string[] = [];
   if (lastOption(file, fleetSection, 'Strategy') === 'blue-green')
     warnings.push(
-      'Strategy=blue-green has no effect in a project with limits: the unit gets a rolling update',
+      'Strategy=blue-green has no effect in a sandboxed project: the unit gets a rolling update',
     );
   const amounts = missingDefaultAmounts(file.options).map(({ name, value }) => `${name}=${value}`);
   if (amounts.length > 0 && file.options.some(({ section }) => section === 'Service'))
     warnings.push(
-      `it gets ${amounts.join(' and ')} in a project with limits: if it needs more, write that in [Service]`,
+      `it gets ${amounts.join(' and ')} in a sandboxed project: if it needs more, write that in [Service]`,
     );
   return warnings;
 }
@@ -162,7 +162,7 @@ function faultOf(
     : undefined;
   if (rule === undefined) {
     const isForced = forced.some((each) => each.section === section && each.name === name);
-    const where = `in a confined project${isForced ? ', whose sandbox sets it' : ''}`;
+    const where = `in a sandboxed project${isForced ? ', whose sandbox sets it' : ''}`;
     const phrase = `is not allowed ${where}: ${remedyForOption(option, sections)}`;
     return [isForced ? 'confined-sandbox' : 'confined-option', phrase];
   }
@@ -184,19 +184,19 @@ function foreignCredential(
   if (named.every(({ name }) => isProjectOwnedName(project, name))) return null;
   return [
     'confined-credential',
-    `names a credential that is not one of ${project}: write LoadCredential=${prefix}NAME, and read %d/${prefix}NAME`,
+    `names a secret that is not one of ${project}: write LoadCredential=${prefix}NAME, and read %d/${prefix}NAME`,
   ];
 }
 
 function nameRefusals(name: string, project: string): ConfinementRefusal[] {
   const prefix = projectNamePrefix(project);
   if (!isConfinableProjectName(project) || !isProjectUnitName(project, `${prefix}a.service`)) {
-    const message = `a project named ${project} cannot be confined: choose a name that neither systemd nor muster uses, with single dashes between its words`;
+    const message = `a project named ${project} cannot be sandboxed: choose a name that neither systemd nor muster uses, with single dashes between its words`;
     return [confinementUnitRefusal(name, 'confined-name', message)];
   }
   if (isProjectUnitName(project, name)) return [];
   if (name === projectServiceName(project) && reservedNameProblem(name) === null) return [];
-  const message = `the names of a confined project begin with ${prefix}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
+  const message = `the names of a sandboxed project begin with ${prefix}, and have only a-z, 0-9, and "-" or "." inside, also in the instance: rename the unit`;
   return [confinementUnitRefusal(name, 'confined-name', message)];
 }
 
@@ -204,7 +204,7 @@ function missingAmounts(name: string, file: UnitFile): ConfinementRefusal[] {
   return Object.entries({ MemoryMax: '256M', CPUQuota: '50%' })
     .filter(([option]) => lastOption(file, 'Service', option) === null)
     .map(([option, example]) => {
-      const message = `a service of a confined project needs ${option}= for the quota: add a line such as ${option}=${example} to [Service]`;
+      const message = `a service of a sandboxed project needs ${option}= for the quota: add a line such as ${option}=${example} to [Service]`;
       return confinementUnitRefusal(name, 'confined-amount', message);
     });
 }

@@ -113,7 +113,7 @@ test.each<[string, ManifestEntry[]]>([
   ['"/a" is not a valid path', [file('/a')]],
   ['"a/" is not a valid path', [folder('a'), file('a/')]],
   ['"a" is there twice', [link('a', '/etc'), folder('a')]],
-  ['"a/b" is not in a folder of the tree', [link('a', '/etc'), file('a/b')]],
+  ['"a/b" is not in a folder of the upload', [link('a', '/etc'), file('a/b')]],
   ['"a" is a link to "../b", outside of it', [link('a', '../b')]],
   ['"a" is a link without a valid target', [link('a', '')]],
   ['"a" has no valid size and checksum', [file('a', 0.5)]],

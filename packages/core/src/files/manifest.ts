@@ -196,7 +196,7 @@ function pathProblem(path: string, previous: string, folders: ReadonlySet<string
   if (slash === 0 || name === '' || name === '.' || name === '..' || !isText(name)) {
     return 'is not a valid path';
   }
-  if (!folders.has(path.slice(0, Math.max(slash, 0)))) return 'is not in a folder of the tree';
+  if (!folders.has(path.slice(0, Math.max(slash, 0)))) return 'is not in a folder of the upload';
   if (isLonger(name, bundleLimits.nameBytes)) {
     return `has a name of more than ${bundleLimits.nameBytes} bytes`;
   }

@@ -56,7 +56,7 @@ export const policySettings = {
     default: 'default',
     requires: 'largeEtcd',
     description: '`large`: the servers give their etcd the settings for many machines.',
-    help: 'etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default takes that back.',
+    help: 'etcd=large tunes etcd for more than a few hundred machines, and moves its own /metrics and /health to a socket. etcd=default reverts that.',
   },
   packages: {
     item: 'NAME',

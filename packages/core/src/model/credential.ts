@@ -50,7 +50,7 @@ export const maxCredentialBytes = 1024 * 1024;
 /** Returns why this is not a valid credential name, or null. The name is used as a file name. */
 export function credentialNameProblem(name: string): string | null {
   if (/^\w[\w.@-]{0,199}$/.test(name)) return null;
-  return `${JSON.stringify(name.slice(0, 60))} cannot be the name of a credential: use up to 200 letters, digits and "_.@-", and begin with a letter or a digit`;
+  return `${JSON.stringify(name.slice(0, 60))} cannot be the name of a secret: use up to 200 letters, digits and "_.@-", and begin with a letter or a digit`;
 }
 
 /** The name prefixes of the proxy's credentials, which only ingress machines receive. */

@@ -53,9 +53,9 @@ test.each([
 });
 
 test.each([
-  ['RouteAuth=two words', 'needs the name of a credential'],
-  ['RouteAuth=%i', 'needs the name of a credential'],
-  ['RouteAuth=route-tls.shop', 'needs the name of a credential'],
+  ['RouteAuth=two words', 'needs the name of a secret'],
+  ['RouteAuth=%i', 'needs the name of a secret'],
+  ['RouteAuth=route-tls.shop', 'needs the name of a secret'],
   ['RouteAllow=10.0.0.0/33', 'is no IP address or network'],
   ['RouteAllow=10.0.0.0/8 office.test', 'has "office.test"'],
   ['RouteAllow=""', 'is no IP address or network'],

@@ -95,7 +95,7 @@ function readAccessRules(source: RouteParseContext, routes: number): RouteAccess
   if (line === null) return allow;
   const credential = expandSpecifiers(line, sampleInstanceOf(name));
   if (credentialNameProblem(credential) !== null || isProxyCredential(credential))
-    return `RouteAuth=${line} needs the name of a credential that contains an htpasswd file, as in RouteAuth=shop-users`;
+    return `RouteAuth=${line} needs the name of a secret that contains an htpasswd file, as in RouteAuth=shop-users`;
   const isOpen = parseUnitName(name).isTemplate && /%[inN]/.test(line);
   return isOpen ? allow : { auth: [credential], ...allow };
 }

@@ -21,14 +21,14 @@ export const commitReasons = {
   interrupted: 'its sync was interrupted, and the next one tries again',
   retry: 'the next sync tries again',
   replaced: 'another revision has replaced it',
-  undone: 'it was undone',
-  'before-undo': 'it is from before an undo',
+  undone: 'it was rolled back',
+  'before-undo': 'it is from before a rollback',
   files: 'its files have a mistake',
   plan: 'the cluster does not accept its plan',
   fetch: 'it cannot be fetched or verified',
   build: 'its build has failed',
   rollout: 'its rollout is stuck',
-  'rolled-back': 'its rollout has failed, and was undone',
+  'rolled-back': 'its rollout has failed, and was rolled back',
 } as const;
 
 export interface CommitFate {

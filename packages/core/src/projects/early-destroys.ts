@@ -212,7 +212,7 @@ class Decision implements EarlyDestroyPlan {
         ({ name, isOptional }) => !isOptional && !credentials.has(name) && !inUse.has(name),
       );
       if (unset !== undefined)
-        return `${unset.name} is not set: musterctl credential set ${unset.name}`;
+        return `${unset.name} is not set: musterctl secret set ${unset.name}`;
     }
     return null;
   }

@@ -78,9 +78,9 @@ function isDestroyedAfter(
 }
 
 function storeProblem({ files, corrupt }: Records, { name, hash }: DueUnitWrite): string | null {
-  if (!files.has(hash)) return 'has a unit file that is missing in the store';
+  if (!files.has(hash)) return 'has a unit file that is missing in etcd';
   const isCorrupt = corrupt.some(({ key }) => key.endsWith(`/unit/${name}`));
-  return isCorrupt ? 'has a record in the store that does not parse' : null;
+  return isCorrupt ? 'has a record in etcd that does not parse' : null;
 }
 
 /** Describes the owner of a unit, as a phrase to follow its name. */

@@ -47,7 +47,7 @@ export function variableProblem(name: string, value = ''): string | null {
   if (/[\0\p{Surrogate}\p{Noncharacter_Code_Point}]/u.test(value))
     return 'has a NUL byte or invalid Unicode: encode the value, for example in base64';
   if (Buffer.byteLength(`${name}=${value}`) > maxAssignmentBytes)
-    return 'is longer than the 128 KiB that Linux allows: pass it as a file with "musterctl credential set"';
+    return 'is longer than the 128 KiB that Linux allows: pass it as a file with "musterctl secret set"';
   return null;
 }
 

@@ -118,4 +118,4 @@ export class RestoreHeldError extends MusterError {
 }
 
 /** The note that is shown next to each copy that is kept after a restore. */
-export const keptCopyNote = 'kept since the restore, without failover: see musterctl accept';
+export const keptCopyNote = 'unmanaged since the restore, without failover: see musterctl accept';

@@ -63,7 +63,7 @@ export function forgottenServerProblem({ servers }: ServerSurvey) {
   if (other === undefined) return null;
   return {
     title: 'This server is no longer part of the cluster',
-    why: `${other} answers that it was forgotten, or that its certificate was revoked.`,
+    why: `${other} answers that it was removed, or that its certificate was revoked.`,
     remedy: `Run on ${other} to see the cluster: musterctl status\nTo add this machine again, run on ${other}: musterctl token create server`,
   };
 }

@@ -52,7 +52,7 @@ export class CredentialNotSetError extends MusterError {
   /** The message has to begin with `NAME is not set: `, which older leaders look for. */
   constructor(
     credential: string,
-    message = `${credential} is not set: musterctl credential set ${credential}`,
+    message = `${credential} is not set: musterctl secret set ${credential}`,
   ) {
     super(message);
     this.credential = credential;

@@ -130,7 +130,7 @@ function missingDataBackups(snapshot: ClusterSnapshot, kind: ClusterKind): Missi
     : 'Backup=daily and BackupStop=yes to [X-Fleet]';
   const setStorage = kind.managesEtcd
     ? `${setup} --backup restic.env`
-    : 'musterctl credential set PROJECT-backup.env restic.env';
+    : 'musterctl secret set PROJECT-backup.env restic.env';
   return {
     title: `a backup of ${shortList([...withoutOption, ...withoutStorage])}`,
     remedy: withoutOption.length > 0 ? `add ${options}, and run musterctl apply` : setStorage,

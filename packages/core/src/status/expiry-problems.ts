@@ -58,7 +58,7 @@ function describeCertificate(
   const renewal = isUp
     ? 'musterd renews it half a year before its end, so that has failed.'
     : 'The machine is down, and musterd renews the certificate only while it runs.';
-  const forget = `Only if it is lost for good, forget it. That gives up the data on it: musterctl machine forget ${id}`;
+  const forget = `Only if it is lost for good, remove it. That gives up the data on it: musterctl machine forget ${id}`;
   const steps =
     now < end
       ? [

@@ -146,7 +146,7 @@ const statusMeanings: ReadonlyMap<number, string> = new Map([
   [216, 'its group cannot be set'],
   [217, 'its user cannot be set'],
   [226, 'its sandbox cannot be set up; a path may be missing'],
-  [243, 'its credentials cannot be read'],
+  [243, 'its secrets cannot be read'],
 ]);
 
 const resultMeanings: ReadonlyMap<string | null, string> = new Map([

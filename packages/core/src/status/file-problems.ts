@@ -66,7 +66,7 @@ export const findUnderReplicatedBundles: ProblemFinder = (evidence) => {
   });
   const few = [...new Set(lacks.flatMap(({ lacked }) => lacked))];
   if (few.length === 0) return [];
-  const count = few.length === 1 ? '1 file bundle has' : `${few.length} file bundles have`;
+  const count = few.length === 1 ? '1 upload has' : `${few.length} uploads have`;
   return {
     title: `${count} too few replicas`,
     why: lacks.map(({ id, lacked, why }) => `${id} ${why} ${placesOf(lacked)}`).join('\n'),
@@ -78,7 +78,8 @@ export const findUnderReplicatedBundles: ProblemFinder = (evidence) => {
 function reasonOf({ machines }: ClusterSnapshot, id: string): { why: string; remedy: string } {
   const machine = machines.get(id);
   if (machine === undefined) {
-    const remedy = 'Bring it back. After 10 minutes it no longer counts as a bundle replica.';
+    const remedy =
+      'Bring it back. After 10 minutes it no longer counts as a replica of the uploads.';
     return { why: 'is down, and stores', remedy };
   }
   if (machine.lacksRoomForTrees === true) {

@@ -44,7 +44,7 @@ function dataOnMachine({ snapshot, pending, now }: ProblemEvidence, id: string) 
 /** Returns the lines of an alert. People run all of its commands, so each unit gets only its best one. */
 export function downMachineRecovery(evidence: ProblemEvidence, id: string): string[] {
   const { ways, unsaved } = dataOnMachine(evidence, id);
-  const warning = `# There is no backup of ${shortList(unsaved)}, so forgetting the machine loses those data.`;
+  const warning = `# There is no backup of ${shortList(unsaved)}, so removing the machine loses those data.`;
   const steps = ways.flatMap(([best]) => (best?.command ? [`# ${best.text}.`, best.command] : []));
   return unsaved.length === 0 ? steps : [...steps, warning];
 }
@@ -77,7 +77,7 @@ export function downMachineRemedy(evidence: ProblemEvidence, id: string): string
     steps.push(
       `There is no backup of ${names}. If the machine is lost for good and you have your own copy, make sure that it is off, and put the copy on another machine. That loses what was written since the copy: musterctl move UNIT MACHINE`,
       keep ??
-        `Only if ${id} is lost for good, forget it. That gives up the data, and starts ${names} empty: ${forget}`,
+        `Only if ${id} is lost for good, remove it. That gives up the data, and starts ${names} empty: ${forget}`,
     );
     return steps.join('\n');
   }

@@ -40,7 +40,7 @@ export const findEngagedBrake: ProblemFinder = (evidence) => {
   const waiting = waitingUnits(evidence);
   const down = machines.flatMap((id) => strandedServices(evidence, waiting.get(id)));
   return {
-    title: 'The brake has stopped failover',
+    title: 'Failover is paused',
     impact: down.length === 0 ? '' : `${downClause(down)}, unless only the network has failed.`,
     why: `${brake.reason}${machines.length === 0 ? '' : `: ${shortList(machines)}`}`,
     remedy: [

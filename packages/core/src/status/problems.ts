@@ -188,9 +188,9 @@ const finders = {
       return {
         ...(project !== undefined && { project }),
         subject: name,
-        title: `The credential ${name} is rolled back`,
+        title: `The secret ${name} is rolled back`,
         why: `${rollback}, so the previous value is in use.`,
-        remedy: `Set a correct value, or stay with this one: musterctl credential discard ${name}`,
+        remedy: `Set a correct value, or stay with this one: musterctl secret discard ${name}`,
         since: origin.at ?? null,
       };
     }),

@@ -22,7 +22,7 @@ export const findPendingRestore: ProblemFinder = ({ snapshot: { restore, machine
     since: restore.at,
   };
   if (restore.hold === 'accepted') {
-    const why = 'The restore is accepted, but the leader has not ended the hold.';
+    const why = 'The restore is accepted, but the leader has not ended the pause.';
     return [
       { ...found, why, remedy: 'If this lasts, see whether the servers are up: musterctl servers' },
     ];
@@ -39,8 +39,8 @@ export const findKeptUnits: ProblemFinder = ({ snapshot }) => {
   if (units.length === 0) return [];
   const count = units.length === 1 ? '1 unit is' : `${units.length} units are`;
   return {
-    title: `${count} kept from before the restore`,
-    why: `The backup would stop or restart ${shortList(units)}.\nA kept unit has no failover, and ends with a reboot.`,
+    title: `${count} unmanaged since the restore`,
+    why: `The backup would stop or restart ${shortList(units)}.\nAn unmanaged unit has no failover, and ends with a reboot.`,
     remedy:
       'To go on with them, apply their project. Or save their files, and start those: musterctl accept --save DIR\nTo let the backup win, which stops them or returns them to their old files: musterctl accept --replace',
     units,
@@ -57,7 +57,7 @@ export function adviceForKeptCredential(kept: KeptCredential, isOnHold: boolean)
   // Only muster can set the certificates that it has issued.
   if (name.startsWith(proxyCredentialPrefixes.issued)) return revert;
   const read = `musterctl ssh --machine ${machines[0]} sudo cat /var/lib/muster/credstore/${name}`;
-  const set = `musterctl credential set ${isOnHold ? '--no-restart ' : ''}${name}`;
+  const set = `musterctl secret set ${isOnHold ? '--no-restart ' : ''}${name}`;
   return [`To give it to the cluster: ${read} | ${set}`, ...revert];
 }
 
@@ -67,7 +67,7 @@ export const findKeptCredentials: ProblemFinder = ({ snapshot }) =>
     const users = shortList(unitsWithKeptCredential(snapshot, kept));
     return {
       subject: name,
-      title: `The credential ${name} is newer on ${shortList(machines, 2)} than in the backup`,
+      title: `The secret ${name} is newer on ${shortList(machines, 2)} than in the backup`,
       why: `${users && `It is used there by ${users}.\n`}Other machines get ${isInBackup ? 'the old value' : 'no value'}.`,
       remedy:
         adviceForKeptCredential(kept, false).join('\n') ||

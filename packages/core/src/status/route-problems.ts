@@ -120,7 +120,7 @@ export const findSecretsRejectedByProxies: ProblemFinder = (evidence) => {
           title: `Nobody can log in to the routes that use ${credential}`,
           why: refusals[0].message,
         }),
-    remedy: `Correct it: musterctl credential set ${credential} FILE`,
+    remedy: `Correct it: musterctl secret set ${credential} FILE`,
     machines: refusals.map(({ machine }) => machine),
     since: evidence.snapshot.credentials.get(credential)?.origin.at ?? null,
   }));
@@ -185,9 +185,9 @@ function certificatesThatAre(
 }
 
 function remedyFor([host, { source, credential, order }]: [string, CertificateStatus]): string {
-  if (source === 'own') return `Replace it: musterctl credential set ${credential} FILE`;
+  if (source === 'own') return `Replace it: musterctl secret set ${credential} FILE`;
   if (isWildcardHost(host) && order === null)
-    return 'Get a wildcard certificate, as the example "wildcard" does, and store it with its key: musterctl credential set route-tls.NAME FILE';
+    return 'Get a wildcard certificate, as the example "wildcard" does, and store it with its key: musterctl secret set route-tls.NAME FILE';
   if (order?.problem == null) return 'Read the log on the leader: journalctl -u musterd';
   return [
     'If the request to the CA has failed, check that the leader can connect to it.',

@@ -178,7 +178,8 @@ function whyNoEntry(proxy: IngressProxyUnit | null): string {
 }
 
 function whyNoOrder(snapshot: ClusterSnapshot, proxies: readonly ProxyStatus[]): string {
-  if (isRestorePending(snapshot.restore)) return 'None is ordered during the hold after a restore.';
+  if (isRestorePending(snapshot.restore))
+    return 'None is ordered during the pause after a restore.';
   if (snapshot.leader === null) return 'There is no leader to order one.';
   const present = proxies.filter(({ state }) => state !== 'absent').map(({ machine }) => machine);
   if (present.length === 0) return 'The order waits for a proxy.';

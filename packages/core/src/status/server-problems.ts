@@ -155,7 +155,7 @@ export const findLowDisks: ProblemFinder = (evidence) => {
   const others = [...evidence.snapshot.machines.values()].flatMap(({ id, isBelowDiskReserve }) => {
     if (!isBelowDiskReserve || servers.some(({ subject }) => subject === id)) return [];
     const title = `The disk of ${id} has little room`;
-    const why = 'Less than machine.reserve.disk is free, so it takes no new file bundles.';
+    const why = 'Less than machine.reserve.disk is free, so it takes no new uploads.';
     return { subject: id, title, why, remedy: diskRemedy, machines: [id] };
   });
   return [...servers, ...others].map((finding) => {

@@ -116,7 +116,7 @@ function missingInstancesOf(snapshot: ClusterSnapshot, project: Project): Proble
       title: `The project ${project.name} ${lack} ${subject}`,
       why: `Destroyed by hand: ${shortList(units)}`,
       remedy:
-        'If that is intended, apply a directory without it.\nTo restore it, which also undoes other changes by hand: musterctl apply --reset DIRECTORY',
+        'If that is intended, apply a directory without it.\nTo restore it, which also reverts other changes by hand: musterctl apply --reset DIRECTORY',
       units,
       project: project.name,
     };

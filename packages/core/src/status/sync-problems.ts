@@ -47,7 +47,7 @@ export const findUndoneCommits: ProblemFinder = ({ followed = [], stuckRollouts 
     if (failure === undefined || stuckRollouts.some((each) => each.project === project)) return [];
     return {
       subject: project,
-      title: `Commit ${commit.slice(0, 7)} of ${project} has failed, and was undone`,
+      title: `Commit ${commit.slice(0, 7)} of ${project} has failed, and was rolled back`,
       why: failure.why,
       remedy: 'Push a correction, or revert the commit.',
       project,
@@ -71,6 +71,6 @@ export const findChangesByHand: ProblemFinder = ({ followed = [] }) =>
 
 function remedyOfChangeByHand({ resets, hasPrune }: FollowedProject): string {
   return resets
-    ? `The next sync undoes the change${hasPrune ? '' : ', except for added units'}.`
+    ? `The next sync reverts the change${hasPrune ? '' : ', except for added units'}.`
     : 'To keep the change, push it.\nTo give it up, and destroy units that were added by hand, run in a clean checkout: musterctl apply --reset --prune DIRECTORY';
 }

@@ -114,7 +114,7 @@ export function conditionProblemFinder(
 function failedOnceTexts(state: UnitState) {
   const status = failureStatusText(state);
   return {
-    why: `The job has ended with an error${status === null ? '' : ` (${status})`}. It has Once=yes, so it does not run again by itself. Undoing a rollout leaves the data as the job has left them.`,
+    why: `The job has ended with an error${status === null ? '' : ` (${status})`}. It has Once=yes, so it does not run again by itself. A rollback leaves the data as the job has left them.`,
     remedy: `If the cause was a variable or the data, correct that, and run the job again from its start: musterctl restart ${state.unit}`,
   };
 }

@@ -16,14 +16,14 @@ type OptionVersion = { readonly feature: VersionedFeature } & (
 const optionVersions: readonly OptionVersion[] = [
   {
     feature: 'laterConfinedLines',
-    describe: ({ laterConfinedLine: line }) => line && `is confined and has ${line}`,
+    describe: ({ laterConfinedLine: line }) => line && `is sandboxed and has ${line}`,
   },
   {
     feature: 'confinedTarget',
     describe: (_, text) =>
       isConfined(text) &&
       !/^\[(?:Service|Timer|Socket)\]$/m.test(text) &&
-      'keeps a project with limits together',
+      'keeps a sandboxed project together',
   },
   { feature: 'sticky', describe: (facts) => facts.isSticky && 'has Sticky=yes' },
   { feature: 'files', describe: (facts) => facts.bundles.length > 0 && 'brings files' },
@@ -64,7 +64,7 @@ const optionVersions: readonly OptionVersion[] = [
     feature: 'confinedBackups',
     describe: (_, text) => {
       const option = isConfined(text) && /^(Backup\w*|RestoreCommand)=/m.exec(text)?.[1];
-      return option && `is confined and has ${option}=`;
+      return option && `is sandboxed and has ${option}=`;
     },
   },
   {
@@ -72,7 +72,7 @@ const optionVersions: readonly OptionVersion[] = [
     describe: (_, text) =>
       /^CPUReservation=/m.test(text) &&
       isConfined(text) &&
-      'is confined, and lacks CPUQuota= or has CPUReservation=',
+      'is sandboxed, and lacks CPUQuota= or has CPUReservation=',
   },
   { feature: 'generatedSecrets', options: ['GenerateSecret'] },
   {

@@ -46,14 +46,14 @@ test.each([
 test('a name that only the machine can expand gets a warning, and %i in a template does not', () => {
   const file = parseUnitFile('[Service]\nLoadCredential=%H.key\nLoadCredential=%i.key\n');
   expect(credentialWarnings(file, 'web@.service')).toEqual([
-    expect.stringContaining('cannot supply the credential %H.key'),
+    expect.stringContaining('cannot supply the secret %H.key'),
   ]);
 });
 
 test('a wildcard in ImportCredential= gets a warning', () => {
   const file = parseUnitFile('[Service]\nImportCredential=web.*\nImportCredential=key\n');
   expect(credentialWarnings(file, 'web.service')).toEqual([
-    expect.stringContaining('no credentials for the wildcard web.*'),
+    expect.stringContaining('no secrets for the wildcard web.*'),
   ]);
 });
 

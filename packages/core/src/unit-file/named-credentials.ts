@@ -83,8 +83,8 @@ export function credentialWarnings(file: UnitFile, unit: string): string[] {
     if (isProxyCredential(name))
       return `muster gives ${name} only to the proxy: set the value under another name for this unit`;
     return name.endsWith('*')
-      ? `muster supplies no credentials for the wildcard ${name}: name each one that the unit needs from the cluster`
-      : `muster cannot supply the credential ${name}: its name may contain only letters, digits, "_.@-" and the specifiers %i, %p, %n and %N`;
+      ? `muster supplies no secrets for the wildcard ${name}: name each one that the unit needs from the cluster`
+      : `muster cannot supply the secret ${name}: its name may contain only letters, digits, "_.@-" and the specifiers %i, %p, %n and %N`;
   });
 }
 

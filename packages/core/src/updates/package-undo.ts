@@ -61,10 +61,10 @@ export function undoRefusal(canary: Canary, id: string, { undo }: PackageReport)
 
 export function describeUndo({ machine, stage, why }: MachineUndo): string {
   const sentences = {
-    wanted: `${machine} has yet to take the update back. Without the cluster, it tries that by itself after ten minutes.`,
-    draining: `${machine} is being drained, and then takes the update back.`,
-    undoing: `${machine} is taking the update back, which ends with a reboot and a check.`,
-    done: `${machine} has taken the update back, and serves again with its old packages.`,
+    wanted: `${machine} has yet to roll the update back. Without the cluster, it tries that by itself after ten minutes.`,
+    draining: `${machine} is being drained, and then rolls the update back.`,
+    undoing: `${machine} is rolling the update back, which ends with a reboot and a check.`,
+    done: `${machine} has rolled the update back, and serves again with its old packages.`,
     failed: `The rollback of ${machine} has stopped, because ${why}.`,
   };
   return sentences[stage];

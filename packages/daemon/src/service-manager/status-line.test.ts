@@ -30,7 +30,7 @@ test.each<[string, Partial<StatusLineData>, string]>([
   [
     'with another store',
     { store: 'untrusted', units: null },
-    `the store is not trusted, nothing is touched: see "musterctl accept"; ${api}`,
+    `etcd is not trusted, nothing is touched: see "musterctl accept"; ${api}`,
   ],
 ])('the status of a musterd %s', (_, change, expected) => {
   expect(formatStatusLine({ ...facts, ...change })).toBe(`Machine 3d12abcd: ${expected}`);

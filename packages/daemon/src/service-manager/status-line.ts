@@ -43,7 +43,7 @@ export function formatStatusLine(facts: StatusLineData): string {
     const which = `${pluralize(unitsWithoutStore, 'unit')} started as assigned before this boot`;
     parts.push(`etcd does not answer, ${which}`);
   } else if (store === 'untrusted')
-    parts.push('the store is not trusted, nothing is touched: see "musterctl accept"');
+    parts.push('etcd is not trusted, nothing is touched: see "musterctl accept"');
   else if (store === 'silent') parts.push('etcd does not answer, units are left as they are');
   else if (!isRegistered) parts.push('not registered');
   if (store === 'silent' && lockout !== null) parts.push(lockout);

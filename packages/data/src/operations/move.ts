@@ -174,7 +174,7 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     await this.addToError(
       obstacle instanceof MachineAbsentError && obstacle.machine === to
         ? `${source} keeps the data from before the move. To see the way back: musterctl status`
-        : `Once ${source} runs and is not cordoned, take it back with its data: ${dataOperationCommand(this.state, source)}`,
+        : `Once ${source} runs and is not cordoned, move it back with its data: ${dataOperationCommand(this.state, source)}`,
     );
     if (wayBack !== undefined)
       await this.orWarn('the old data may keep their names', () => this.#retire());

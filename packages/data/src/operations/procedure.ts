@@ -267,7 +267,7 @@ export abstract class DataProcedure<Step extends string> {
     const { unit, from, original, isUndo } = this.state;
     if (from !== undefined) {
       const command = dataOperationCommand(this.state, this.host.hostnameOf(from));
-      await this.addToError(`To take it back with its data: ${command}`);
+      await this.addToError(`To move it back with its data: ${command}`);
     } else if (original !== undefined && !isUndo)
       await this.addToError(`To return to the old data: musterctl data undo ${unit}`);
 

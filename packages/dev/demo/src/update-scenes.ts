@@ -68,7 +68,9 @@ export async function* goodUpdate(stage: Stage, customers: Customers): AsyncGene
 }
 
 export async function* badUpdate(stage: Stage, customers: Customers): AsyncGenerator<Row> {
-  say("\n# Bad update: a package makes the shop's web server crash after 25 s, and is taken back.");
+  say(
+    "\n# Bad update: a package makes the shop's web server crash after 25 s, and is rolled back.",
+  );
   const repository = await repositoryOf(stage);
   const [good, bad] = [String(++versions), String(++versions)];
   await repository.publish('demo-library', good);

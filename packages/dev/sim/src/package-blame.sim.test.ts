@@ -233,7 +233,7 @@ test.each(['undo', 'abandon'] as const)('%s cancels the second attempt', async (
   await untilUndo('done');
   expect((await canary())?.retryAt).toBeUndefined();
   const [{ why } = { why: '' }] = (await cluster.updates()).machines;
-  expect(why === 'it has taken its update back').toBe(action === 'undo');
+  expect(why === 'it has rolled its update back').toBe(action === 'undo');
 });
 
 test('a deploy does not hide a bad update if the new version works on the old packages', async () => {

@@ -87,7 +87,7 @@ test('undo ends a long soak, also while updates are paused', async () => {
   expect(cluster.having('2')).toEqual(['m1']);
   await cluster.set({ isPaused: true });
   await cluster.act('undo');
-  await expect(cluster.act('accept')).rejects.toThrow('is taking the update back');
+  await expect(cluster.act('accept')).rejects.toThrow('is rolling the update back');
   await untilUndo('done');
   await expectAllServing();
   expect(cluster.having('2')).toEqual([]);

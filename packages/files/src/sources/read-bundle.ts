@@ -226,7 +226,7 @@ function checkContent(file: FileSourceEntry, content: Buffer, reading: Reading):
     warn(`${displayPath(label, path)} cannot run, because its lines end with CRLF: convert them`);
   else if (hasEmbeddedPrivateKey(path, content) && !rules.isAllowed(listing.fileName ?? path))
     warn(
-      `${displayPath(label, path)} has a private key, which admins and all machines can read: keep it in "musterctl credential"`,
+      `${displayPath(label, path)} has a private key, which admins and all machines can read: keep it in "musterctl secret"`,
     );
   else if ((isNamedEnvFile(path) || hasNpmToken(path, content)) && !rules.isAllowed(path))
     refusals.warnOfEnvFile(path);
@@ -351,7 +351,7 @@ class SourceErrorCollector {
     const rule = escapeIgnorePattern(fileName ?? path);
     if (kind !== 'download') {
       const lines = fileName === null ? `"${rule}" or "!${rule}"` : `"!${rule}"`;
-      this.#reasons.push(`${what}: use a credential, or write ${lines} into ${this.rulesFile}`);
+      this.#reasons.push(`${what}: use a secret, or write ${lines} into ${this.rulesFile}`);
     } else if (!this.#hasWarned) {
       // Only warn for a download, since the user pinned its checksum and cannot edit it.
       this.#hasWarned = true;

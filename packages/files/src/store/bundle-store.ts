@@ -331,7 +331,7 @@ class DiskBundleStore implements BundleStore {
   }
 
   async #markDamaged(digest: Digest): Promise<void> {
-    this.#log.warn({ digest }, 'a stored tree differs from its manifest');
+    this.#log.warn({ digest }, 'a stored upload differs from its manifest');
     await this.#bundles.markDamaged(digest);
     this.#noteGone([digest]);
   }
@@ -375,7 +375,7 @@ function selectionOf(manifest: Manifest, files: readonly FileEntry[]): FileSelec
 }
 
 function notFound(digest: Digest): NotFoundError {
-  return new NotFoundError(`this machine does not have the tree ${digest.slice(0, 12)}`);
+  return new NotFoundError(`this machine does not have the upload ${digest.slice(0, 12)}`);
 }
 
 async function nothing(): Promise<void> {}

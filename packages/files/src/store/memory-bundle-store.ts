@@ -198,7 +198,7 @@ export class MemoryBundleStore implements BundleStore {
 
   #get(digest: Digest): Manifest {
     const manifest = this.#bundles.get(digest);
-    if (manifest === undefined) throw new NotFoundError(`this machine has no tree ${digest}`);
+    if (manifest === undefined) throw new NotFoundError(`this machine has no upload ${digest}`);
     return manifest;
   }
 }

@@ -79,7 +79,7 @@ describe('the store identity', () => {
     expect(error).toHaveProperty(
       'message',
       expect.stringMatching(
-        `^${path} is damaged: .+; it cannot be told whether the store is still the one this machine belongs to; start musterd once with --accept-store`,
+        `^${path} is damaged: .+; it cannot be told whether this etcd is still the one this machine belongs to; start musterd once with --accept-store`,
       ),
     );
     await expect(readFile(path, 'utf8')).resolves.toBe(text);

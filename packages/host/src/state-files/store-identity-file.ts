@@ -23,8 +23,8 @@ export class EtcdIdentityFile implements EtcdIdentityStore {
    */
   load(): Promise<EtcdIdentityRecord | null> {
     return this.#file.loadOr((cause) => {
-      const why = 'it cannot be told whether the store is still the one this machine belongs to';
-      const remedy = 'start musterd once with --accept-store to accept the store as it is now';
+      const why = 'it cannot be told whether this etcd is still the one this machine belongs to';
+      const remedy = 'start musterd once with --accept-store to accept etcd as it is now';
       throw new StateFileDamagedError(cause.path, `${cause.problem}; ${why}; ${remedy}`, { cause });
     });
   }

@@ -61,7 +61,7 @@ export class AcmeOrderClient {
     } catch (error) {
       if (!isAcmeProblem(error, 'externalAccountRequired')) throw error;
       throw new AcmeError(
-        `the CA requires an external account; store its "KEY_ID HMAC_KEY": musterctl credential set ${acmeAccountCredential} FILE`,
+        `the CA requires an external account; store its "KEY_ID HMAC_KEY": musterctl secret set ${acmeAccountCredential} FILE`,
       );
     }
     return urls.order;
@@ -172,7 +172,7 @@ export class AcmeOrderClient {
     const answer = await httpRequestOnce(url, options).catch((error: unknown) => {
       const isUntrusted = untrustedCodes.test(errorCode(error));
       const remedy = isUntrusted
-        ? `; store its root certificate: musterctl credential set ${acmeRootCredential} FILE`
+        ? `; store its root certificate: musterctl secret set ${acmeRootCredential} FILE`
         : '';
       const message = `the request to the CA at ${url.host} has failed: ${messageOf(error)}${remedy}`;
       throw new AcmeError(message, { isTransient: !isUntrusted && !signal.aborted });

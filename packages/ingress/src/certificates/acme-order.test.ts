@@ -286,7 +286,7 @@ test('a certificate for another host is refused', async () => {
 });
 
 test('a CA that is not trusted gets no request', async () => {
-  await expect(order({}, { ca: authority.cert })).rejects.toThrow('credential set acme_root.pem');
+  await expect(order({}, { ca: authority.cert })).rejects.toThrow('secret set acme_root.pem');
   expect(paths).toEqual([]);
 });
 

@@ -144,7 +144,7 @@ test('an external account is bound once, and only with the right key', async () 
   });
   const orderWith = (externalAccount?: string) =>
     order('shop.example', { directory, externalAccount });
-  await expect(orderWith()).rejects.toThrow('musterctl credential set acme_account');
+  await expect(orderWith()).rejects.toThrow('musterctl secret set acme_account');
   await expect(orderWith(`ann:${key}`)).rejects.toThrow(/^acme_account needs the key ID/);
   await expect(orderWith(`ann ${wrong}`)).rejects.toThrow(/external account binding/);
   for (const account of [`ann ${key} ann@example.com\n`, `ann ${wrong}`])

@@ -193,7 +193,7 @@ export class BackendController {
       if (first === undefined) return;
       if (round === maxRounds) {
         const what = 'backend' in first ? `the servers of ${first.backend}` : 'its ready path';
-        throw new Error(`HAProxy refuses to change ${what}; check the route-haproxy credentials`);
+        throw new Error(`HAProxy refuses to change ${what}; check the route-haproxy secrets`);
       }
       await host.send(commands);
     }

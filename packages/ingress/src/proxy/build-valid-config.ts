@@ -152,7 +152,7 @@ async function fetchAll(
       await parts.host.addCertificate(certificateFileName(value), found);
       return [[name, value]];
     } catch (error) {
-      problems.push(`cannot get the credential ${name}: ${messageOf(error)}`);
+      problems.push(`cannot get the secret ${name}: ${messageOf(error)}`);
       return [];
     }
   };

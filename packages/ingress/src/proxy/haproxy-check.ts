@@ -55,7 +55,7 @@ export function firstHaproxyAlert(output: string): string | null {
   return alert
     .replace(/(?:parsing )?\[\/[^\]]*:\d+\] ?:? ?/g, '')
     .replace(/^'bind [^]*?'crt-list' : (?:error processing line \d+ in file '.*?' : )?/, '')
-    .replace(/(?:file )?'\/\S+\/[\da-f]+-\d+\.pem'/g, 'the credential')
+    .replace(/(?:file )?'\/\S+\/[\da-f]+-\d+\.pem'/g, 'the secret')
     .replace(/[A-Za-z\d+/=$]{32,}/g, '…')
     .replace(/[\p{Cc} ]+/gu, ' ')
     .replace(/((?:'[^' ]+', ){3})(?:'[^' ]+', ){6,}/g, '$1…, ')

@@ -41,7 +41,7 @@ export async function fetchPasswordFiles(
     try {
       file ??= await read(credential);
     } catch (error) {
-      problems.push(`cannot get the credential ${credential.name}: ${messageOf(error)}`);
+      problems.push(`cannot get the secret ${credential.name}: ${messageOf(error)}`);
     }
     if (file === null) deferred.push(credential);
     file ??= old ?? null;

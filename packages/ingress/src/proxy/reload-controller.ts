@@ -211,7 +211,7 @@ export class HaproxyReloader {
     this.#isCautious = others.length > 0;
     if (this.#isCautious) return;
     const failure = { credential, message, failedRevision: after.get(credential)?.revision ?? 0 };
-    this.#parts.log.warn({ credential, problem: message }, 'HAProxy refuses a credential');
+    this.#parts.log.warn({ credential, problem: message }, 'HAProxy refuses a secret');
     await this.#state.save({
       refused: [...refused.filter((each) => each.credential !== credential), failure],
     });
@@ -224,7 +224,7 @@ export class HaproxyReloader {
     this.#dueSince = null;
     for (const { credential, message } of refused) {
       if (!before.refused.some((each) => each.credential === credential))
-        log.warn({ credential, problem: message }, 'HAProxy refuses a credential');
+        log.warn({ credential, problem: message }, 'HAProxy refuses a secret');
     }
     if (before.structure !== structure) await host.prune(structure);
   }

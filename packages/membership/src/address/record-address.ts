@@ -70,7 +70,7 @@ export async function readOwnCertRecord(
   const holder = await registry.access.holder(facts.id);
   if (holder !== null && holder.revoked === undefined) return holder;
   throw new SetupError(
-    'the cluster has revoked or forgotten this machine; run "musterctl join ADDRESS TOKEN"',
+    'the cluster has revoked or removed this machine; run "musterctl join ADDRESS TOKEN"',
   );
 }
 

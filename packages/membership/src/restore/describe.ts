@@ -53,8 +53,8 @@ export function describeBackupContents(saved: BackupClusterInfo, backup: Unpacke
     Workers: formatList(machines('worker').toSorted()),
     Logins: formatList(people),
     Units: saved.counts.units,
-    Credentials: saved.counts.credentials,
-    Files: bundles.length === 0 ? '' : `${pluralize(bundles.length, 'tree')}, ${size}`,
+    Secrets: saved.counts.credentials,
+    Files: bundles.length === 0 ? '' : `${pluralize(bundles.length, 'upload')}, ${size}`,
   };
   return Object.entries(rows).map(([name, value]) => `  ${name}: ${value || 'none'}`);
 }
@@ -68,7 +68,7 @@ export function missingBundlesWarning(
   const lacking = trees.filter((digest) => !have.has(digest)).length;
   if (lacking === 0) return [];
   return [
-    `The backup lacks ${pluralize(lacking, 'tree')} of Files=. Unless a machine still has the files, apply or start their units again from their sources.`,
+    `The backup lacks ${pluralize(lacking, 'upload')} of Files=. Unless a machine still has the files, apply or start their units again from their sources.`,
   ];
 }
 

@@ -31,9 +31,9 @@ function secretsToRotate(snapshot: Pick<ClusterSnapshot, 'credentials' | 'notify
   const names = [...snapshot.credentials.keys()].toSorted();
   const remedyOf = (name: string): string => {
     if (name.startsWith(issued))
-      return 'Keys of routes, which "musterctl credential remove NAME" renews. The internal CA is then a new one, see "musterctl routes --ca"';
-    const kind = name.startsWith(own) ? 'Your own keys of routes' : 'Credentials';
-    return `${kind}, with "musterctl credential set --discard-previous NAME"`;
+      return 'Keys of routes, which "musterctl secret remove NAME" renews. The internal CA is then a new one, see "musterctl routes --ca"';
+    const kind = name.startsWith(own) ? 'Your own keys of routes' : 'Secrets';
+    return `${kind}, with "musterctl secret set --discard-previous NAME"`;
   };
   const lines = [...new Set(names.map(remedyOf))].map(
     (remedy) => `  ${remedy}: ${names.filter((name) => remedyOf(name) === remedy).join(', ')}`,

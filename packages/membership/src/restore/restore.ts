@@ -205,7 +205,9 @@ async function awaitAndReportRestore(setup: Setup): Promise<void> {
   const joining = away.filter((each) => !follows(each) && !tooOld.includes(each));
   const join = `"musterctl join ${address}"`;
 
-  say(`${facts.hostname} (${address}) is the only server ${isTrial ? 'of the trial' : 'now'}.`);
+  say(
+    `${facts.hostname} (${address}) is the only server ${isTrial ? 'of the test restore' : 'now'}.`,
+  );
   say(
     `${describeReturnedMachines(machines, back)} No unit changes before "musterctl accept".`.trim(),
   );

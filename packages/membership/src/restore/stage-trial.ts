@@ -45,10 +45,10 @@ export async function stageTrial(
     setup.say(backupHeadline(saved, backup, now));
     setup.say(
       trialProjects.length === 0
-        ? `The trial starts no project. --project can name: ${projectList(records)}.`
-        : `The trial starts ${formatList(trialProjects)}, with production's secrets but without timers.`,
+        ? `The test restore starts no project. --project can name: ${projectList(records)}.`
+        : `The test restore starts ${formatList(trialProjects)}, with production's secrets but without timers.`,
     );
-    await setup.ask(`Make ${server.hostname} (${server.address}) the server of a trial?`);
+    await setup.ask(`Make ${server.hostname} (${server.address}) the server of a test restore?`);
 
     setup.step('making this machine the only server');
     const files = stagedStateDirectory(place);
@@ -118,6 +118,6 @@ async function assertSpareMachine(setup: Setup): Promise<void> {
   if (setup.membership === null && !hasData && (await clusterIdOfLocalUnits(setup)) === null)
     return;
   throw new SetupError(
-    'a trial needs a machine that belongs to no cluster: take another one, or end an earlier trial with "musterctl leave --force"',
+    'a test restore needs a machine that belongs to no cluster: take another one, or end an earlier one with "musterctl leave --force"',
   );
 }

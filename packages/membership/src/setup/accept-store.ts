@@ -40,12 +40,12 @@ export async function trustConfiguredEtcd(
   const known = await file.load().catch(fallbackOnError(StateFileDamagedError, undefined));
   const units = [...(await checkpoints.load()).values()];
   if (known === null && units.length === 0)
-    throw new SetupError('this machine has had no store, so there is nothing to accept');
-  step('reading the store');
+    throw new SetupError('this machine has never used an etcd, so there is nothing to accept');
+  step('reading etcd');
   const peek = await readStore(setup);
   const isTrusted =
     known != null && (await checkStore(setup, known).then(() => true, catchUntrustedStore));
-  if (isTrusted) say('This machine has accepted its store, but musterd does not work with it.');
+  if (isTrusted) say('This machine has accepted its etcd, but musterd does not work with it.');
   else
     for (const line of [storeSentence(known ?? null, peek), ...keptLines(units, peek)]) say(line);
   if (isDryRun) return;
@@ -53,7 +53,7 @@ export async function trustConfiguredEtcd(
   if (!isTrusted) {
     const { keepsNoUnits: _, ...accepted } = await checkStore(setup, null);
     if (peek.clusterId !== null && accepted.clusterId !== peek.clusterId)
-      throw new SetupError('the store holds another cluster by now: run this command again');
+      throw new SetupError('etcd holds another cluster by now: run this command again');
     step('stopping musterd');
     await service('stop');
     await markAsEarlier(checkpoints, accepted);
@@ -64,9 +64,9 @@ export async function trustConfiguredEtcd(
   const hint = 'see journalctl -u musterd, and run this command again';
   const client = localApiClient(setup);
   const probe = (): Promise<boolean> => client.restore().then(() => true);
-  await waitFor(setup, { what: 'musterd to use the store', hint }, probe);
+  await waitFor(setup, { what: 'musterd to use etcd', hint }, probe);
   say(
-    'musterd trusts the store. Accept it on each machine; "musterctl accept" then lists the kept units.',
+    'musterd trusts etcd. Accept it on each machine; "musterctl accept" then lists the unmanaged units.',
   );
 }
 
@@ -105,7 +105,7 @@ async function checkStore(
     await registry.close();
   }
   const after = await knownStore.load();
-  if (after === null) throw new SetupError('the store has changed: run this command again');
+  if (after === null) throw new SetupError('etcd has changed: run this command again');
   return after;
 }
 
@@ -127,19 +127,19 @@ function storeSentence(
   { clusterId }: UnverifiedStoreRead,
 ): string {
   if (clusterId === null)
-    return 'The store is EMPTY: it was wiped, or is another etcd. If there is a backup, restore that first.';
+    return 'etcd is EMPTY: it was wiped, or is another one. If there is a backup, restore that first.';
   if (known === null)
-    return `The store holds cluster ${clusterId}. This machine has lost the record of its own.`;
+    return `etcd holds cluster ${clusterId}. This machine has lost the record of its own.`;
   if (clusterId !== known.clusterId)
-    return `The store holds ANOTHER cluster, ${clusterId}. This machine belongs to ${known.clusterId}.`;
-  return `The store holds this machine's cluster, but not as the machine knew it: it was restored, or is a copy.`;
+    return `etcd holds ANOTHER cluster, ${clusterId}. This machine belongs to ${known.clusterId}.`;
+  return `etcd holds this machine's cluster, but not as the machine knew it: it was restored, or is a copy.`;
 }
 
 function question(known: EtcdIdentityRecord | null, { clusterId }: UnverifiedStoreRead): string {
   if (clusterId === null)
     return 'Begin a new cluster in it, without the units, machines and logins of the old one?';
   return clusterId === known?.clusterId
-    ? 'Go on with the restored store?'
+    ? 'Go on with the restored etcd?'
     : 'Make this machine a part of that cluster?';
 }
 
@@ -156,9 +156,9 @@ function keptLines(
   );
   const lines = [
     ...kept.map(
-      (each) => `${each.unit} will be kept: ${whyKept(each, assignments.get(each.unit))}`,
+      (each) => `${each.unit} will be unmanaged: ${whyKept(each, assignments.get(each.unit))}`,
     ),
-    ...starting.map(({ unit }) => `${unit} will start: only the store has it`),
+    ...starting.map(({ unit }) => `${unit} will start: only etcd has it`),
   ];
   if (lines.length === 0) return ['It has the units of this machine as they are.'];
   const more = lines.length > maxListed ? [`and ${lines.length - maxListed} more`] : [];
@@ -166,6 +166,6 @@ function keptLines(
 }
 
 function whyKept({ hash }: UnitCheckpoint, assignment: Assignment | undefined): string {
-  if (assignment === undefined) return 'the store does not have it here';
-  return assignment.hash === hash ? 'the store would stop it' : 'the store has another unit file';
+  if (assignment === undefined) return 'etcd does not have it here';
+  return assignment.hash === hash ? 'etcd would stop it' : 'etcd has another unit file';
 }

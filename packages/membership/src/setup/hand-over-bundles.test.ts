@@ -37,7 +37,7 @@ test('a machine waits until another replica has each bundle with a record', asyn
   await clock.advance(11_000);
   expect(seen).toEqual({
     end: 'waits',
-    notes: ['waiting until another machine has a replica of 1 file bundle'],
+    notes: ['waiting until another machine has a replica of 1 upload'],
   });
   has('b', ['t']);
   await clock.advance(1_000);
@@ -47,13 +47,13 @@ test('a machine waits until another replica has each bundle with a record', asyn
 test('a bundle counts although musterd has not announced it yet', async () => {
   const { clock, seen } = scene(5_000, { announced: [], onDisk: ['t'] });
   await clock.advance(6_000);
-  expect(seen.end).toBe('no other machine has a replica of 1 file bundle');
+  expect(seen.end).toBe('no other machine has a replica of 1 upload');
 });
 
 test('the wait has a limit', async () => {
   const { clock, seen } = scene(5_000);
   await clock.advance(6_000);
-  expect(seen.end).toBe('no other machine has a replica of 1 file bundle');
+  expect(seen.end).toBe('no other machine has a replica of 1 upload');
 });
 
 test('nobody waits for a replica that is full', async () => {

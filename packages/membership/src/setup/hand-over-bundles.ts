@@ -30,7 +30,7 @@ export async function handOverBundles(
     for (const digest of snapshot.bundleCopies.get(facts.id)?.keys() ?? []) seen.add(digest);
     const count = bundlesWithoutOtherCopy(snapshot, facts.id, seen).length;
     if (count === 0) return;
-    const bundles = count === 1 ? '1 file bundle' : `${count} file bundles`;
+    const bundles = count === 1 ? '1 upload' : `${count} uploads`;
     const waitedMs = clock.monotonic() - began;
     const isNoteDue = waitedMs >= notes * noteEveryMs;
     const problem = `no other machine has a replica of ${bundles}`;

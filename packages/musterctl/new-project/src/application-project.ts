@@ -75,7 +75,7 @@ function addProcfile(request: ApplicationRequest): { choices: Choices; notes: st
       notes.push(`The migration is "release" of the Procfile: ${command}`);
     } else if (/^worker|worker$/.test(type)) {
       workers.push(command);
-      notes.push(`A worker runs "${type}" of the Procfile: ${command}`);
+      notes.push(`A background worker runs "${type}" of the Procfile: ${command}`);
     } else if (type !== 'web' && type !== 'release' && !request.workers.includes(command)) {
       notes.push(`Nothing runs "${type}" of the Procfile. If it is needed, add it with --worker.`);
     }

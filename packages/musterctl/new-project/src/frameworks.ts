@@ -275,7 +275,7 @@ export const frameworks: readonly Framework[] = [
       {
         when: { file: 'config/puma.rb', pattern: /SOLID_QUEUE_IN_PUMA/ },
         text: ({ project }) =>
-          `Unless a worker runs bin/jobs, let the web server run the jobs: musterctl env set ${project} SOLID_QUEUE_IN_PUMA=true`,
+          `Unless a background worker runs bin/jobs, let the web server run the jobs: musterctl env set ${project} SOLID_QUEUE_IN_PUMA=true`,
       },
       {
         when: { file: 'config/database.yml', pattern: /^\s+(?:cache|queue|cable):/m },

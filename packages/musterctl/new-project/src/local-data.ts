@@ -45,7 +45,7 @@ export function planLocalData(
     );
   if (choices.workers.length + choices.jobs.length > 0)
     warnings.push(
-      "A worker or job cannot reach the web server's SQLite file. Use --with postgres.",
+      "A background worker or job cannot reach the web server's SQLite file. Use --with postgres.",
     );
 
   const values = {

@@ -56,7 +56,7 @@ export function updatePostgresFolder(now: Date): string[] {
   if (lines.length === 0) return [`The folder "${folder}" is up to date.`];
   if (existsSync(former))
     lines.push(`The former files are in ${former}. Carry over any changes that you had made.`);
-  return [...lines, 'Now apply the folder with all its layers.'];
+  return [...lines, 'Now apply the folder with all its overlays.'];
 }
 
 function writeFile(path: string, text: string): void {

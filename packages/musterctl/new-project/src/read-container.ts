@@ -81,7 +81,7 @@ function readFramework(
     );
   else if (otherCommands(choices).length > 0)
     warnings.push(
-      `A migration, worker or job cannot reach the web server's ${dataPath}, and loses what it writes there. With SQLite, leave it out, or use --with postgres.`,
+      `A migration, background worker or job cannot reach the web server's ${dataPath}, and loses what it writes there. With SQLite, leave it out, or use --with postgres.`,
     );
   return { values: { check, dataPath, sticky, postgresVariable }, notes, warnings };
 }

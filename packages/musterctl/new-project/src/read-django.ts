@@ -46,7 +46,7 @@ export function readDjango(choices: Choices): Application {
   warnings.push(...runtime.warnings);
   if (workers.length > 0 && !hasPostgres)
     warnings.push(
-      "A worker cannot reach the web server's SQLite database. Use --with postgres, or set DATABASE_URL.",
+      "A background worker cannot reach the web server's SQLite database. Use --with postgres, or set DATABASE_URL.",
     );
   return { ...runtime, values, notes, warnings };
 }

@@ -26,7 +26,7 @@ export function readPython(choices: Choices): Application {
     throw new CommandFailedError(
       `found no ${applicationClass ?? 'Flask or FastAPI'} application, and no "web" in a Procfile: name the server with --start, as in --start 'gunicorn shop:app'. Or go on with --force.`,
     );
-  const start = chosen ?? { command: 'gunicorn app:app', origin: 'the template' };
+  const start = chosen ?? { command: 'gunicorn app:app', origin: 'the stack' };
 
   const drivers = choices.hasPostgres ? ['psycopg,psycopg2,asyncpg=psycopg2-binary'] : [];
   const runtime = readPythonRuntime(choices, start, drivers);

@@ -76,7 +76,7 @@ export async function restoreCluster(
   context.terminal.print(
     trialProjects === null
       ? 'The cluster is restored. Point your DNS records to the new hosts, and check "musterctl status".'
-      : `The trial runs: see "${musterctl} status". Its hosts have production's secrets, so delete them afterwards.`,
+      : `The test restore runs: see "${musterctl} status". Its hosts have production's secrets, so delete them afterwards.`,
   );
 }
 
@@ -120,7 +120,7 @@ async function findBegunRestore(setup: Restoration): Promise<BackupContents | nu
   const { hosts, first, options, logins, trialProjects } = setup;
   if (first.member === null && first.pending === null) {
     if (trialProjects !== null && logins.has(options.name ?? ''))
-      refuse([`you have a login ${options.name} already: give the trial another --name`]);
+      refuse([`you have a login ${options.name} already: give the test restore another --name`]);
     return null;
   }
   const found = await Promise.all(hosts.map(({ host }) => readContents(host)));
@@ -145,7 +145,7 @@ async function reportFinishedRestore({
   const isSame = isTrial === (trialProjects !== null) && hosts.every(({ step }) => step === null);
   if (restore?.hold !== 'over' || !isSame)
     refuse([
-      `${first.shown} is in ${isTrial ? 'a trial' : 'a cluster'} already: --restore needs hosts that are in none, and setup without it adds hosts`,
+      `${first.shown} is in ${isTrial ? 'a test restore' : 'a cluster'} already: --restore needs hosts that are in none, and setup without it adds hosts`,
     ]);
   context.terminal.print(
     `The ${isTrial ? 'trial' : 'cluster'} is restored already. Nothing was changed.`,
@@ -168,7 +168,7 @@ async function fetchAndConfirm(setup: Restoration): Promise<RestorePlan> {
     const question =
       trialProjects === null
         ? 'Units run twice if the old servers still work. Are they gone for good?'
-        : "Start the trial with production's secrets?";
+        : "Start the test restore with production's secrets?";
     await confirm(context.terminal, options, question);
     return plan;
   } catch (error) {
@@ -259,7 +259,7 @@ async function resumeCluster(
   const unsaved = unitsWithoutSnapshot(contents, snapshots);
   failures.push(...(await restoreUnits(setup, work.restore, { unsaved, restoredAt })));
   if (work.forget.length > 0)
-    await run('forgetting the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
+    await run('removing the old machines', ['machine', 'forget', '--yes', ...work.forget]).catch(
       noteFailure,
     );
   failures.push(...(await prepareForOsUpdates(setup)));

@@ -32,7 +32,7 @@ export function restorePlanLines(
     `  Projects: ${listOf(projects)}`,
     trialProjects === null
       ? `  Logins: ${listOf(logins)}`
-      : `  The trial starts: ${listOf(trialProjects)} (chosen with --project)`,
+      : `  The test restore starts: ${listOf(trialProjects)} (chosen with --project)`,
   ]
     .map(escapeControls)
     .concat(rows.length === 0 ? [] : formatTable(['DATA OF', 'AGE', 'SIZE'], rows, false));

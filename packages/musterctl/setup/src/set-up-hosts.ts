@@ -352,7 +352,7 @@ export function assertMembersPresent(
   const absent = hosts.find(({ id }) => !present.some((machine) => machine.id === id));
   if (absent === undefined) return;
   throw new CommandFailedError(
-    `${absent.shown} is not present in the cluster: "musterctl status" there says why. If it was forgotten, run "musterctl leave --force" there, and setup again`,
+    `${absent.shown} is not present in the cluster: "musterctl status" there says why. If it was removed, run "musterctl leave --force" there, and setup again`,
   );
 }
 
@@ -372,7 +372,7 @@ function closingLines({ hosts, first }: Setup, { isReachable, isEncrypted }: Out
     .filter(({ replaces }) => replaces !== null)
     .map(
       ({ shown, replaces }) =>
-        `${shown} replaces a lost server. Restore the data of its sticky units, and run: musterctl machine forget ${replaces}`,
+        `${shown} replaces a lost server. Restore the data of its stateful units, and run: musterctl machine forget ${replaces}`,
     );
   return [
     ...replacements,

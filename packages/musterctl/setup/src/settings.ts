@@ -23,7 +23,7 @@ type Hosts = Pick<Network, 'hosts' | 'first'> & Partial<Pick<Network, 'cluster'>
 type Wanted<Name extends keyof WantedSettings> = NonNullable<WantedSettings[Name]>;
 
 const rollbackHint =
-  'To let machines take a failed update back: musterctl updates set rollback=packages';
+  'To let machines roll back a failed update: musterctl updates set rollback=packages';
 
 /** Changes nothing. @throws {CommandFailedError} if a setting does not fit the cluster */
 export async function planSettings(hosts: Hosts, wanted: WantedSettings): Promise<SettingChange[]> {

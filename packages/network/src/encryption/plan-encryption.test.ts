@@ -66,7 +66,7 @@ test.each([
   [{ hasProbed: undefined }, true, 'm2 has not reached all'],
   [{ revision: 19 }, true, 'm2: its musterd does not react'],
   [{ publicKey: peer(9).publicKey }, true, 'm2 is not admitted'],
-  [null, true, 'the machine at 192.0.2.2 is absent'],
+  [null, true, 'the machine at 192.0.2.2 is down'],
 ])('the report %j ends in a refusal', (report, isOverdue, reason) => {
   expect(planEncryption(facts({}, report)) === null).toBe(isOverdue);
   expect(planEncryption({ ...facts({}, report), isOverdue })).toMatchObject({

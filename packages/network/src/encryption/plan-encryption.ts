@@ -92,7 +92,7 @@ function judgeProbes(facts: EncryptionFacts): Settings | null {
   });
   const absent = encryption.peers
     .filter(({ machine }) => !machines.has(machine))
-    .map(({ address }) => `the machine at ${address} is absent`);
+    .map(({ address }) => `the machine at ${address} is down`);
   const reasons = [...absent, ...unfinished];
   if (reasons.length === 0) return { ...encryption, stage: 'send' };
   // A machine that is no peer yet fails its probes for that reason alone.

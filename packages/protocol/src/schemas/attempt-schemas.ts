@@ -60,7 +60,7 @@ export const attemptStatus = namedObject('Attempt', {
   ...commit,
   phase: enumOf(commitPhases, {
     description:
-      '`waiting`: the next sync takes it up. `held`: it stays undeployed because of an undo or another revision.',
+      '`waiting`: the next sync takes it up. `held`: it stays undeployed because of a rollback or another revision.',
   }),
   reason: Type.Optional(
     enumOf(reasons, { description: 'For `waiting`, `held`, `refused` and `failed`.' }),
@@ -80,7 +80,7 @@ export const attemptStatus = namedObject('Attempt', {
 });
 
 export const undoHold = namedObject('UndoHold', {
-  number: uint({ description: 'The revision that is the undo.' }),
+  number: uint({ description: 'The revision that is the rollback.' }),
   at: uint({ description: 'Commits from before this time are held. In ms since the epoch.' }),
   seenCommit: optionalString('A commit that a sync had seen before, which is held too.'),
 });

@@ -29,7 +29,7 @@ export const builderRequest = namedRequest('BuilderRequest', {
   machine: machineId,
   memoryBytes: uint({ minimum: 1024 ** 2, description: 'The memory limit.' }),
   files: Type.Array(strictObject({ digest: bundleDigest, destination: Type.String() }), {
-    description: 'The file bundles that the build sees, each at its own path below `/srv`.',
+    description: 'The uploads that the build sees, each at its own path below `/srv`.',
     maxItems: 32,
   }),
   hiddenVariables: Type.Optional(
@@ -83,7 +83,7 @@ export const buildJob = strictObject(
       }),
       {
         description:
-          'The stored bundles that the build sees. The sources are at `/srv/muster-sources`.',
+          'The stored uploads that the build sees. The sources are at `/srv/muster-sources`.',
         maxItems: 256,
       },
     ),
@@ -119,7 +119,7 @@ export const buildJob = strictObject(
       },
     ),
     unusableDigests: Type.Array(bundleDigest, {
-      description: 'Stored bundles that do not count as an output, although they have its key.',
+      description: 'Stored uploads that do not count as an output, although they have its key.',
       maxItems: 1000,
     }),
   },
@@ -129,8 +129,8 @@ export const buildJob = strictObject(
 export const builtOutput = namedObject('BuiltOutput', {
   key: Type.String(),
   digest: Type.String(),
-  downloads: stringList('The download keys with which the bundle is stored.'),
-  warnings: stringList('Those of an upload, such as that only one machine keeps the bundle.'),
+  downloads: stringList('The download keys with which the upload is stored.'),
+  warnings: stringList('Those of an upload, such as that only one machine keeps the files.'),
 });
 
 export const buildCaller = namedRequest('BuildCaller', {

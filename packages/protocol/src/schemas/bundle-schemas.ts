@@ -14,7 +14,7 @@ import {
 /** The digest that identifies a bundle of `Files=`. */
 
 export const bundleDigest = Type.String({
-  description: 'The digest of a file bundle, as 64 hex digits.',
+  description: 'The digest of an upload, as 64 hex digits.',
   pattern: '^[0-9a-f]{64}$',
   fault: () => 'must be 64 hex digits in lower case',
 });
@@ -33,7 +33,7 @@ const bundleFields = {
 };
 
 export const bundlesResponse = snapshotResponse('Trees', {
-  keepers: objectList('The machines that store a replica of every bundle.', {
+  keepers: objectList('The machines that store a replica of every upload.', {
     machine,
     hostname: nullable(Type.String()),
     isPresent: Type.Boolean(),
@@ -45,7 +45,7 @@ export const bundlesResponse = snapshotResponse('Trees', {
     usedBy: objectList('Empty if only earlier revisions name it, or nothing does.', {
       unit: Type.String({ description: 'A template stands for its instances.' }),
       destination: Type.String({
-        description: 'The destination, or the relative path that names the bundle.',
+        description: 'The destination, or the relative path that names the upload.',
       }),
     }),
     revisions: Type.Optional(
@@ -65,7 +65,7 @@ export const bundleCheckQuery = Type.Object({
   check: Type.Optional(
     Type.String({
       description:
-        'Up to 100 digests, separated by commas. Only these bundles are listed, and `needsUpload` is also true if no machine can read the manifest.',
+        'Up to 100 digests, separated by commas. Only these uploads are listed, and `needsUpload` is also true if no machine can read the manifest.',
       pattern: '^[0-9a-f]{64}(,[0-9a-f]{64}){0,99}$',
       fault: () => 'must be up to 100 digests of 64 hex digits, with commas',
     }),
@@ -117,7 +117,7 @@ export const bundleUploadQuery = Type.Object({
   downloads: Type.Optional(
     Type.String({
       description:
-        "Up to 32 hashes, separated by commas, to add to the bundle's `downloads`, of which the last 32 are kept. Those of a deployer are stored as `PROJECT:HASH`, and count only for that project's deployers.",
+        "Up to 32 hashes, separated by commas, to add to the upload's `downloads`, of which the last 32 are kept. Those of a deployer are stored as `PROJECT:HASH`, and count only for that project's deployers.",
       pattern: `^${download}(,${download}){0,31}$`,
       fault: () => 'must be up to 32 hashes of 64 hex digits, with commas',
     }),

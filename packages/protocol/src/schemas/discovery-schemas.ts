@@ -82,7 +82,7 @@ export const setCredentialRequest = namedRequest('CredentialRequest', {
     Type.Boolean({ description: 'false: units get it at their next start.', default: true }),
   ),
   keepPrevious: Type.Optional(
-    Type.Boolean({ description: 'false: no undo or rollback is possible.', default: true }),
+    Type.Boolean({ description: 'false: no rollback is possible.', default: true }),
   ),
   force: optionalBoolean('Accepts lines that `EnvironmentFile=` would print in the log.'),
 });

@@ -16,7 +16,7 @@ export const downloadRequest = namedRequest('DownloadRequest', {
     fault: () => 'must be 64 digits of 0-9a-f',
   }),
   unpack: Type.String({
-    description: 'The folder of the archive that becomes the bundle, or an empty text for all.',
+    description: 'The folder of the archive that becomes the upload, or an empty text for all.',
     maxLength: 1024,
   }),
 });

@@ -14,7 +14,7 @@ export const encryptionResponse = snapshotResponse('Encryption', {
     description: 'Machines first accept the tunnel, then send through it, and then require it.',
   }),
   origin: nullable(origin),
-  refusal: stringList('Why the leader has taken back the last request to turn it on.'),
+  refusal: stringList('Why the leader has reverted the last request to turn it on.'),
   waitingFor: stringList(
     'The host names of the machines that have not applied or probed the stage.',
   ),

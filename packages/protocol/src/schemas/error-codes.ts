@@ -14,7 +14,7 @@ export const errorCodes = {
   ],
   'not-found': [
     404,
-    'There is no such unit, project, revision, file bundle, secret, token or certificate.',
+    'There is no such unit, project, revision, upload, secret, token or certificate.',
   ],
   'no-such-path': [404, 'The API has no such path.'],
   method: [
@@ -25,26 +25,23 @@ export const errorCodes = {
   'content-missing': [409, 'The unit file is missing in etcd. Submit it again.'],
   'tree-missing': [
     409,
-    'The cluster lacks files of a bundle. Ask which are missing, and upload them.',
+    'The cluster lacks files of an upload. Ask which are missing, and upload them.',
   ],
-  confined: [
-    409,
-    'The unit takes a name, port, host or something else from a project with limits.',
-  ],
+  confined: [409, 'The unit takes a name, port, host or something else from a sandboxed project.'],
   conflict: [409, 'Concurrent requests keep changing the same record. Retry.'],
   'not-launched': [409, 'Only a launched unit can be restarted on single machines.'],
   'change-failed': [409, 'A rolling restart would spread the file of a failed update.'],
   'not-on-machine': [409, 'The unit is not on one of the machines.'],
   'not-placed': [409, 'The unit is not on any machine.'],
   'several-machines': [409, 'The unit is on several machines. Choose one with `machine`.'],
-  'machine-present': [409, 'Only an unreachable machine can be forgotten or replaced.'],
+  'machine-present': [409, 'Only an unreachable machine can be removed or replaced.'],
   'older-version': [409, 'The musterd of a machine is too old, and would ignore the request.'],
   'not-now': [
     409,
     'A move, maintenance or the acceptance of a restore is not possible now. The message says why.',
   ],
   'restore-held': [409, 'The cluster was restored, and no unit changes before `accept`.'],
-  kept: [409, 'The unit is kept with another file, and `replace` is not set.'],
+  kept: [409, 'The unit is unmanaged and has another file, and `replace` is not set.'],
   'in-use': [409, 'The secret or the limits are still in use.'],
   'leaves-data': [409, 'A unit has `Sticky=yes`, and `leaveData` is not set.'],
   refused: [
@@ -75,7 +72,7 @@ export const errorCodes = {
   'systemd-unavailable': [503, 'systemd does not respond.'],
   'too-many-streams': [503, 'This musterd serves as many streams as it can.'],
   busy: [503, 'Other large requests, transfers or joins are in progress. Retry.'],
-  'no-keeper': [503, 'No machine that stores bundle replicas could be reached for 15 s.'],
+  'no-keeper': [503, 'No machine that stores replicas of uploads could be reached for 15 s.'],
   'files-few-copies': [
     503,
     'No second replica was made within a minute plus a second per MB and per 1,000 files.',

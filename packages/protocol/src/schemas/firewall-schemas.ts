@@ -50,6 +50,6 @@ export const firewallResponse = snapshotResponse('Firewall', {
 });
 
 export const etcdAdmissionResponse = namedObject('EtcdAdmission', {
-  isMember: Type.Boolean({ description: 'False if the cluster has revoked or forgotten it.' }),
+  isMember: Type.Boolean({ description: 'False if the cluster has revoked or removed it.' }),
   address: Type.String({ description: 'The address from which the request came.' }),
 });

@@ -83,13 +83,16 @@ export const absentMachine = Type.Object(
     ),
     units: uint({ description: 'How many units are still assigned to it.' }),
     isHeldBack: Type.Boolean({
-      description: 'Whether the brake keeps its units from failing over.',
+      description: 'Whether the failover pause keeps its units from failing over.',
     }),
-    loss: nullableObject('Set when the machine counts as lost, so that the brake ignores it.', {
-      isForgotten: Type.Boolean({ description: 'Everything stored about it is removed.' }),
-      hasShutDown: optionalTrue('The machine itself reported its shutdown.'),
-      origin,
-    }),
+    loss: nullableObject(
+      'Set when the machine counts as lost, so that the failover pause ignores it.',
+      {
+        isForgotten: Type.Boolean({ description: 'Everything stored about it is removed.' }),
+        hasShutDown: optionalTrue('The machine itself reported its shutdown.'),
+        origin,
+      },
+    ),
   },
   { title: 'AbsentMachine', description: 'An unreachable machine that has units.' },
 );
@@ -129,7 +132,7 @@ export const brakeResponse = Type.Object(
     reason: nullableString('One phrase. null: it was never on.'),
     since: nullableNumber('In ms since the epoch. null: it was never on.'),
   },
-  { title: 'Brake', description: 'The brake suspends failover when many machines vanish at once.' },
+  { title: 'Brake', description: 'Failover is paused when many machines vanish at once.' },
 );
 
 export const brakeStatusResponse = snapshotResponse('BrakeStatus', {

@@ -24,7 +24,7 @@ const order = enumOf(moveOrders, {
 });
 
 const getGoodFile = optionalStringList(
-  'Units with a failed update, which get their last healthy version if they move.',
+  'Units with a failed update, which get their last working version if they move.',
 );
 
 const moveFields = {
@@ -53,7 +53,7 @@ export const moveBegunResponse = namedObject('MoveBegun', {
   revision,
   result: enumOf(['begun', 'there', 'noted'], {
     description:
-      '`there`: the unit is already on this machine. `noted`: a sticky unit that is on no reachable machine is now pinned there.',
+      '`there`: the unit is already on this machine. `noted`: a stateful unit that is on no reachable machine is now pinned there.',
   }),
   units: stringList('The unit, and those that go with it.'),
   runAgain: optionalStringList('Finished jobs that the move runs again.'),

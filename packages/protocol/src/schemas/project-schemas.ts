@@ -79,12 +79,12 @@ export const projectApplyRequest = strictObject(
       'How many units `prune` may destroy. The default is half of the project, or 2.',
     ),
     adopt: optionalBoolean('Takes over units that belong to no project, or to another one.'),
-    reset: optionalBoolean('Also undoes what was changed by hand.'),
+    reset: optionalBoolean('Also reverts what was changed by hand.'),
     force: optionalBoolean(
-      'Accepts options of `[X-Fleet]` that look misspelt, a volume or container name of another project, keys that podman is too old for, the loss of a layer in `[X-Layer]`, and a `manual-job`.',
+      'Accepts options of `[X-Fleet]` that look misspelt, a volume or container name of another project, keys that podman is too old for, the loss of an overlay in `[X-Layer]`, and a `manual-job`.',
     ),
     atomic: optionalBoolean(
-      'With `units`: the leader undoes the revision if a unit fails, unless that could harm data.',
+      'With `units`: the leader rolls the revision back if a unit fails, unless that could harm data.',
     ),
     base: optionalUint(
       'Fails with `stale-plan` unless the project is at this revision. 0: it is new.',
@@ -113,7 +113,7 @@ const source = {
   number: uint({ description: 'The revision of the project, from 1.' }),
   origin,
   subject: nullableString("The first line of the commit's message."),
-  restores: nullableUint('For an undo: the revision that it restores.'),
+  restores: nullableUint('For a rollback: the revision that it restores.'),
 };
 
 const unitChange = namedObject('UnitChange', {
@@ -177,17 +177,17 @@ export const projectPlanResponse = namedObject('ProjectPlan', {
   base: uint({ description: 'The current revision of the project. 0: it is new.' }),
   hasChanges: Type.Boolean({ description: 'false: an apply writes nothing.' }),
   ...source,
-  isHeld: optionalTrue('This undo or destroy would take effect when the restore is accepted.'),
+  isHeld: optionalTrue('This rollback or destroy would take effect when the restore is accepted.'),
   supportsAtomic: optionalTrue('Every musterd is new enough for `atomic`.'),
   isRedacted: optionalTrue(
     'The values of options, and sentences that may quote them, are replaced.',
   ),
-  wasUndone: optionalTrue('A revision with these units was undone.'),
+  wasUndone: optionalTrue('A revision with these units was rolled back.'),
   rebuildsLostFiles: optionalTrue(
-    'The units are those of the current revision, but a file bundle that was built for `Assets=` is lost.',
+    'The units are those of the current revision, but an upload that was built for `Assets=` is lost.',
   ),
   appliedTrees: Type.Optional(
-    objectList('For a sync: the file bundles that an apply has sent, and that it replaces.', {
+    objectList('For a sync: the uploads that an apply has sent, and that it replaces.', {
       before: Type.String(),
       after: Type.String(),
     }),
@@ -217,7 +217,7 @@ export const projectAppliedResponse = namedObject('Applied', {
 });
 
 const followed = {
-  url: Type.String({ description: 'The repository, without credentials.', maxLength: 2000 }),
+  url: Type.String({ description: 'The repository, without a login.', maxLength: 2000 }),
   ref: Type.String({ description: 'A phrase such as `branch main`.', maxLength: 500 }),
   commit: Type.String({
     description: 'The last commit that a sync has accepted. Its rollout may have failed.',
@@ -254,14 +254,14 @@ export const followStatus = namedObject('FollowStatus', {
   revision: uint({ description: 'The revision with the units of `commit`. 0: it is not known.' }),
   timers: stringList('The timers that start `unit`, which is the service that syncs.'),
   deployed: nullableString('The commit of the last completed revision. It may be abbreviated.'),
-  resets: Type.Boolean({ description: 'Whether the next sync undoes changes by hand.' }),
+  resets: Type.Boolean({ description: 'Whether the next sync reverts changes by hand.' }),
   stopped: optionalObject('Why no more syncs will run.', {
     code: enumOf(['stopped', 'gone']),
     unit: Type.String(),
     why: Type.String(),
   }),
-  failure: optionalObject('How `commit` has failed, if the leader has undone it.', {
-    unit: nullableString('A unit that the undo has left behind.'),
+  failure: optionalObject('How `commit` has failed, if the leader has rolled it back.', {
+    unit: nullableString('A unit that the rollback has left behind.'),
     why: Type.String(),
   }),
   byHand: optionalObject('What was changed by hand.', {
@@ -310,7 +310,7 @@ const failure = optionalObject('Only if the state is `failed`.', {
   isOnce: optionalTrue('A run of a job with `Once=yes` has failed, and is not repeated.'),
   isDown: optionalTrue('The service is not rolled back, and none of its instances is up.'),
   rollback: optionalObject(
-    'The state of its rollback to the last healthy version, if there is one.',
+    'The state of its rollback to the last working version, if there is one.',
     {
       state: enumOf(['changing', 'done', 'failed']),
       reason: nullable(reason),
@@ -323,7 +323,7 @@ export const rolloutResponse = snapshotResponse('Rollout', {
   completed: Type.Array(uint(), {
     description: 'The stored revisions that were completed.',
   }),
-  isAtomic: optionalTrue('The leader will undo this revision if a unit fails.'),
+  isAtomic: optionalTrue('The leader will roll back this revision if a unit fails.'),
   checksErrors: optionalTrue(
     'An update with `RouteErrorLimit=` is under way. Its result is the event `change-checked` or `change-failed`.',
   ),
@@ -332,11 +332,13 @@ export const rolloutResponse = snapshotResponse('Rollout', {
     {
       units: Type.Array(Type.String(), { description: 'The changed units that have a route.' }),
       watchMs: Type.Number({ description: 'How long they have to stay up.' }),
-      hasSurgeCopies: optionalTrue('The instances have yet to take over from their surge copies.'),
+      hasSurgeCopies: optionalTrue(
+        'The instances have yet to take over from their temporary instances.',
+      ),
     },
   ),
-  notUndone: optionalString('Why the leader has refused to undo this revision.'),
-  undoes: optionalObject('For an undo by the leader: the revision that has failed, and how.', {
+  notUndone: optionalString('Why the leader has refused to roll back this revision.'),
+  undoes: optionalObject('For a rollback by the leader: the revision that has failed, and how.', {
     number: uint(),
     why: Type.String(),
   }),
@@ -351,7 +353,7 @@ export const rolloutResponse = snapshotResponse('Rollout', {
     reason: nullable(reason),
     failure,
     hasLastGoodFile: optionalTrue(
-      'The update has failed, and the unit runs its last healthy version.',
+      'The update has failed, and the unit runs its last working version.',
     ),
   }),
 });

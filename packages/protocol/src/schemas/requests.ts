@@ -99,7 +99,7 @@ export const hasAccessRules = optionalBoolean(
 );
 
 export const bringsFiles = optionalBoolean(
-  'Send `true` with units that have file bundles. It has no effect, but a musterd that is too old for bundles refuses it, instead of storing the unit unchecked.',
+  'Send `true` with units that have uploaded files. It has no effect, but a musterd that is too old for uploads refuses it, instead of storing the unit unchecked.',
 );
 
 export const unitsWriteRequest = namedRequest('UnitsRequest', {
@@ -138,7 +138,7 @@ export const waitRequest = namedRequest('WaitRequest', {
   rolling: Type.Optional(
     nullable(Type.Boolean(), {
       description:
-        'true: the rolling updates of the units must be complete. false: in a failed update, an instance with its last healthy version is enough.',
+        'true: the rolling updates of the units must be complete. false: in a failed update, an instance with its last working version is enough.',
     }),
   ),
   timeoutMs: Type.Optional(nullableUint('By default, there is no limit.')),

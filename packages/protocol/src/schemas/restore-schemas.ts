@@ -31,13 +31,13 @@ const copy = Type.Object({
     hash,
     desiredState: enumOf(['loaded', 'launched']),
   }),
-  isDown: optionalTrue('The kept instance does not run.'),
+  isDown: optionalTrue('The unmanaged instance does not run.'),
   isReleased: optionalTrue("The instance is released, so the cluster's records apply to it."),
   mayRunAgain: optionalTrue(
     'A job with `Once=yes`. If it has run since the backup, it runs twice.',
   ),
   mayHaveOldData: optionalTrue(
-    'A sticky unit that may have moved since the backup. It then starts with old data.',
+    'A stateful unit that may have moved since the backup. It then starts with old data.',
   ),
 });
 
@@ -72,18 +72,20 @@ export const restoreStatusResponse = snapshotResponse('Restore', {
   }),
   copies: Type.Array(copy, {
     description:
-      'During the pause: the instances that differ from the backup. Later: the kept ones. Sorted by unit.',
+      'During the pause: the instances that differ from the backup. Later: the unmanaged ones. Sorted by unit.',
   }),
   missing: stringList('During the pause: the machines that are not back, and will count as lost.'),
   cordoned: stringList(
     'During the pause: the machines that are cordoned or draining in the backup.',
   ),
   rollouts: stringList('During the pause: the projects whose rollout will continue.'),
-  undone: optionalStringList('During the pause: the projects that were undone or destroyed in it.'),
+  undone: optionalStringList(
+    'During the pause: the projects that were rolled back or destroyed in it.',
+  ),
   rolling: optionalStringList('During the pause: the units that a rolling update will restart.'),
   stickyData: optionalList(
     stickyData,
-    'During the pause: the sticky units whose data are not where the backup says.',
+    'During the pause: the stateful units whose data are not where the backup says.',
   ),
   jobs: optionalStringList(
     'During the pause: the jobs with `Once=yes` whose last run is forgotten.',
@@ -120,7 +122,7 @@ export const releaseKeptCopiesRequest = namedRequest('ReleaseRequest', {
 });
 
 export const keptCopiesReleasedResponse = namedObject('Released', {
-  copies: objectList('The instances of the request that were kept.', {
+  copies: objectList('The instances of the request that were unmanaged.', {
     unit: Type.String(),
     machine,
   }),

@@ -39,7 +39,7 @@ const route = namedObject('Route', {
   host: Type.String(),
   path: Type.String(),
   isPlain: Type.Boolean({ description: 'Whether the route is plain HTTP (`http://`).' }),
-  auth: optionalStringList('The credentials of `RouteAuth=`. Each has to know the user.'),
+  auth: optionalStringList('The secrets of `RouteAuth=`. Each has to know the user.'),
   allow: optionalStringList(
     'The lists of `RouteAllow=`, each with spaces between its networks. A client has to be in each.',
   ),

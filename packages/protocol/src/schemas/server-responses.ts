@@ -38,7 +38,7 @@ const report = Type.Object(
     }),
     fullBackupAt: Type.Optional(
       Type.Number({
-        description: 'When it last sent a backup with all file bundles, in ms since the epoch.',
+        description: 'When it last sent a backup with all uploaded files, in ms since the epoch.',
       }),
     ),
     due: optionalObject('The maintenance that its member needs.', {
@@ -74,7 +74,7 @@ const server = namedObject('Server', {
   ),
   refusesThisServer: Type.Optional(
     Type.Literal(true, {
-      description: 'It says that the server that responds here was forgotten or revoked.',
+      description: 'It says that the server that responds here was removed or revoked.',
     }),
   ),
 });

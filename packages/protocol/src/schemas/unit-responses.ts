@@ -76,7 +76,7 @@ export const unitResponse = namedObject('Unit', {
   failures: nullable(failures, { description: 'null: it was not moved for a failure.' }),
   keptOn: optionalList(machine, 'The machines that have kept an instance since a restore.'),
   project,
-  home: optionalString('Only in the list: the machine with the data of a sticky unit.'),
+  home: optionalString('Only in the list: the machine with the data of a stateful unit.'),
   origin,
   revision: uint({ description: 'Changes with each change of the unit.' }),
 });
@@ -250,7 +250,7 @@ export const unitWriteResult = namedObject('UnitResult', {
   isNewContent: Type.Boolean({ description: 'Whether the unit file has changed.' }),
   isRolling: optionalTrue('The unit is part of the requested rolling update.'),
   failedChange: Type.Optional(failedChange),
-  getsGoodFile: optionalBoolean('With `failedChange`: the unit runs its last healthy version.'),
+  getsGoodFile: optionalBoolean('With `failedChange`: the unit runs its last working version.'),
   warnings: stringList('One sentence each.'),
 });
 

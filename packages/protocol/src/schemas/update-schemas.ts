@@ -70,7 +70,7 @@ const packageSettings = {
     description: 'Which updates of apt packages muster installs. null: none.',
   }),
   soakMs: uint({ description: 'How long the first machine serves with new packages, alone.' }),
-  rollback: optionalBoolean('Whether a machine takes a failed update back.'),
+  rollback: optionalBoolean('Whether a machine rolls back a failed update.'),
   leavesBootLoader: optionalBoolean(
     'With `rollback`: machines add no boot entry, as with `rollback=packages`.',
   ),
@@ -85,7 +85,7 @@ const packageSettings = {
   ),
   upgrade: Type.Optional(
     strictObject(
-      { isForced: optionalBoolean('This includes machines that could not take it back.') },
+      { isForced: optionalBoolean('This includes machines that could not roll it back.') },
       { description: 'With `release`: the machines change their apt sources to that release.' },
     ),
   ),
@@ -117,7 +117,7 @@ export const updateGroupResponse = namedObject('UpdateGroupWritten', {
 
 export const packageAction = enumOf(['start', 'accept', 'abandon', 'undo'], {
   description:
-    '`start`: roll the updates out now, without the window. `accept`: let the others follow the canary. `abandon`: wait for newer versions. `undo`: let the canary take the update back.',
+    '`start`: roll the updates out now, without the window. `accept`: let the others follow the canary. `abandon`: wait for newer versions. `undo`: let the canary roll the update back.',
 });
 
 export const packageActionRequest = namedRequest('PackageActionRequest', { action: packageAction });
@@ -217,7 +217,7 @@ const packageRollout = Type.Object({
           }),
           why: optionalString('The reason for `failed`.'),
         }),
-        'The machines that have to take the update back.',
+        'The machines that have to roll the update back.',
       ),
     }),
   ),
@@ -226,7 +226,7 @@ const packageRollout = Type.Object({
 const machinePackages = optionalObject('Present if its group has `install`.', {
   state: enumOf(packageStates, {
     description:
-      '`unavailable`: it has no packages from the last freeze. `booted`: it has installed them and rebooted.',
+      '`unavailable`: it has no packages from the last download. `booted`: it has installed them and rebooted.',
   }),
   changes: Type.Array(
     Type.Object({
@@ -252,7 +252,7 @@ const machinePackages = optionalObject('Present if its group has `install`.', {
         '`kept`: it has its files from before this update. `rebooted`: it has put them back and rebooted.',
     }),
     refusal: optionalString(
-      'Why it cannot take this update back, or could not take the next one back.',
+      'Why it cannot roll back this update, or could not roll back the next one.',
     ),
     cause: optionalString('Why it has given the update up.'),
     hasLostNetwork: optionalBoolean('The cause is that nothing has answered on its network.'),
@@ -260,7 +260,7 @@ const machinePackages = optionalObject('Present if its group has `install`.', {
       'With `none`: the old kernel would return if a new one did not boot.',
     ),
     warning: optionalString('Which fault of the network it would misjudge, and why.'),
-    stickyUnits: stringList('The undo is refused once one of these has run a changed program.'),
+    stickyUnits: stringList('The rollback is refused once one of these has run a changed program.'),
   }),
   upgrade: optionalObject('Present if `changes` lead to the next release of its system.', {
     from: Type.String({ description: 'The codename of its release.' }),
@@ -268,7 +268,9 @@ const machinePackages = optionalObject('Present if its group has `install`.', {
     removals: stringList('The packages that are removed.'),
     vendorSources: stringList('The apt sources that stay as they are.'),
     neededBytes: uint({ description: 'The free disk space that the installation needs.' }),
-    stickyUnits: stringList('The sticky units whose program is replaced, which forbids an undo.'),
+    stickyUnits: stringList(
+      'The stateful units whose program is replaced, which forbids a rollback.',
+    ),
     refusal: optionalString('Why it will not upgrade, and what to do about it.'),
   }),
 });

@@ -26,7 +26,7 @@ export class BundleAnnouncer {
       maxBackoffMs: 5_000,
       onFailure: (err, failures) => {
         const level = failures === 5 && this.#listed.length > 0 ? 'warn' : 'debug';
-        log[level]({ err }, 'cannot tell the cluster which trees this machine has');
+        log[level]({ err }, 'cannot tell the cluster which uploads this machine has');
       },
     });
   }

@@ -150,7 +150,7 @@ export class BundleDownloader {
       if (isTooSlow && watch.totalBytes > 0) this.#slow.add(machine);
       if (source.hasCopy) observer?.failed('holder');
       const fields = { tree: this.#digest, machine, ...(isTooSlow ? { isTooSlow } : { err }) };
-      log[source.hasCopy ? 'warn' : 'debug'](fields, 'a machine did not give a tree');
+      log[source.hasCopy ? 'warn' : 'debug'](fields, 'a machine did not give an upload');
       return 'failed';
     } finally {
       watch.end();

@@ -37,7 +37,7 @@ export class BundleJanitor {
     this.#announcer = announcer;
     this.#startedAt = clock.monotonic();
     const onFailure = (err: unknown): void =>
-      log.warn({ err }, 'cannot tidy the store of files now');
+      log.warn({ err }, 'cannot tidy the uploaded files now');
     // Catch failures here, so that the loop waits its usual interval instead of retrying.
     const pass = (signal: AbortSignal): Promise<void> => this.#pass(signal).catch(onFailure);
     this.#loop = new ReconcileLoop({ clock, pass, resyncMs: passEveryMs, onFailure });
@@ -103,7 +103,7 @@ export class BundleJanitor {
     if (isShort && hasTrees) await this.makeRoom();
     else if (now - this.#surveyedAt >= hourMs) {
       await this.#survey(dayMs).catch((err: unknown) => {
-        log.warn({ err }, 'no tree is removed, because it is not known which ones are needed');
+        log.warn({ err }, 'no upload is removed, because it is not known which ones are needed');
       });
     }
     if (now - this.#prunedAt >= 6 * hourMs) {
@@ -162,7 +162,7 @@ export class BundleJanitor {
    */
   async #unused(digests: readonly Digest[]): Promise<readonly Digest[]> {
     const { registry, inUse } = this.#parts;
-    if (registry.snapshot().hasUnreadable) throw new Error('a record about trees does not parse');
+    if (registry.snapshot().hasUnreadable) throw new Error('a record about uploads does not parse');
     let unused = digests;
     for (const kind of ['assigned', 'installed', 'mounted'] as const) {
       const used = new Set(unused.length === 0 ? [] : await inUse[kind]());
@@ -189,7 +189,7 @@ export class BundleJanitor {
     try {
       if (this.#isClaimed(digest) || !(await store.remove(digest, mayRemove))) return;
       this.#notes?.delete(digest);
-      log.info({ tree: digest }, 'removed a tree that nothing needs here');
+      log.info({ tree: digest }, 'removed an upload that nothing needs here');
     } finally {
       this.#removals.delete(digest);
       over.abort();
@@ -230,7 +230,7 @@ export class BundleJanitor {
     const digests = new Set([...(await store.list()), ...(await store.damaged())]);
     if (this.#notes === null) {
       const saved = await this.#parts.notes.load().catch((err: unknown) => {
-        log.warn({ err }, 'the notes about trees are ignored');
+        log.warn({ err }, 'the notes about uploads are ignored');
       });
       this.#notes ??= new Map(Object.entries(saved ?? {}));
       this.#saved = JSON.stringify(saved ?? {});

@@ -106,7 +106,7 @@ export class LocalBundleManager implements BundleProvider {
     const transfer = new BundleDownloader({ ...this.#parts, store }, digest, progress, signal);
     try {
       const manifest = await transfer.run();
-      log.info({ tree: digest, bytes: manifest.bytes }, 'fetched a tree');
+      log.info({ tree: digest, bytes: manifest.bytes }, 'fetched an upload');
       return manifest;
     } catch (error) {
       if (error instanceof FilesUnavailableError) observer?.failed('unavailable');

@@ -47,7 +47,7 @@ export class BundleReplicator {
       pass: (signal) => this.#pass(signal),
       resyncMs: bundleResyncIntervalMs,
       maxBackoffMs: 2_000,
-      onFailure: (err) => log.debug({ err }, 'cannot tell now which trees to fetch'),
+      onFailure: (err) => log.debug({ err }, 'cannot tell now which uploads to fetch'),
     });
   }
 
@@ -123,7 +123,7 @@ export class BundleReplicator {
       const failures = (this.#failures.get(digest) ?? 0) + 1;
       this.#failures.set(digest, failures);
       const level = failures === 1 && !signal.aborted ? 'warn' : 'debug';
-      log[level]({ err, tree: digest }, 'cannot fetch a tree that this machine should have');
+      log[level]({ err, tree: digest }, 'cannot fetch an upload that this machine should have');
       if (err instanceof FilesNoSpaceError && isBundleReplica) this.foundFull();
       await this.#readAgain(digest, failures, signal);
       attempt.isWaiting = true;
@@ -144,7 +144,7 @@ export class BundleReplicator {
     const { store, log } = this.#parts;
     await store
       .verify(digest, signal)
-      .catch((err: unknown) => log.debug({ err, tree: digest }, 'cannot read a damaged tree'));
+      .catch((err: unknown) => log.debug({ err, tree: digest }, 'cannot read a damaged upload'));
   }
 
   /**

@@ -126,7 +126,7 @@ export class EtcdCredentialRegistry implements CredentialRegistry {
   #damaged(name: string): ConflictError {
     const key = this.#options.keys.credential(name);
     return new ConflictError(
-      `the credential ${name} is damaged in etcd: delete ${key} there, and set it again`,
+      `the secret ${name} is damaged in etcd: delete ${key} there, and set it again`,
     );
   }
 }

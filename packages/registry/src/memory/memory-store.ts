@@ -224,21 +224,20 @@ export class MemoryStore {
 
   #txn({ compare = [], success, failure = [] }: Txn): TxnResult {
     if (compare.length > maxOps || success.length > maxOps || failure.length > maxOps) {
-      throw new InvalidInputError('the store refused a write: too many operations');
+      throw new InvalidInputError('etcd refused a write: too many operations');
     }
     const succeeded = compare.every((one) => this.#holds(one));
     const ops = succeeded ? success : failure;
     const written = new Set<string>();
     for (const op of ops) {
       if (op.type === 'get') continue;
-      if (written.has(op.key))
-        throw new InvalidInputError('the store refused a write: duplicate key');
+      if (written.has(op.key)) throw new InvalidInputError('etcd refused a write: duplicate key');
       written.add(op.key);
       if (op.type !== 'put' || op.lease === null) continue;
       if (!this.#leases.has(op.lease))
         throw new LeaseGoneError('the lease does not exist any more');
       if (op.keepsLease && this.#keys.get(op.key)?.lease !== op.lease)
-        throw new InvalidInputError('the store refused a write: the key is not on that lease');
+        throw new InvalidInputError('etcd refused a write: the key is not on that lease');
     }
     const revision = this.#revision + 1;
     const gets: RangePage[] = [];
@@ -375,7 +374,7 @@ export class MemoryStore {
 
   #tooOld(): CompactedError {
     const oldest = this.#compacted;
-    return new CompactedError('the store no longer keeps that revision', { oldest });
+    return new CompactedError('etcd no longer keeps that revision', { oldest });
   }
 
   #break(watch: OpenWatch, error: Error): void {
@@ -405,5 +404,5 @@ function withoutBefore(event: KeyEvent, wasRequested: boolean): KeyEvent {
 }
 
 function unavailable(): StoreUnavailableError {
-  return new StoreUnavailableError('the store does not answer (an outage was asked for)');
+  return new StoreUnavailableError('etcd does not answer (an outage was asked for)');
 }

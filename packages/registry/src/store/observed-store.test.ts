@@ -50,7 +50,7 @@ test('calls, watches, full reads and renewals are reported with their results', 
 
   store.outage(true, 'a');
   const states = new Map([['x.service', report('x.service', { subState: 'exited' })]]);
-  await expect(registry.agent.publishStates(states)).rejects.toThrow('the store does not answer');
+  await expect(registry.agent.publishStates(states)).rejects.toThrow('etcd does not answer');
   expect(counts.of('call write unanswered')).toBe(1);
   await until('a renewal without answer', () => counts.of('renewal unanswered') > 0);
   expect(counts.of('watch failed')).toBeGreaterThan(0);

@@ -25,7 +25,7 @@ const checkDelayMsPerAddress = 10;
 export function watchSharedRecords(context: WatchContext) {
   const checkDelayMs = (): number => common.sizeOf('address') * checkDelayMsPerAddress;
   const watch = (subject: string) => new LazyWatch({ ...context, subject, checkDelayMs });
-  const [common, entry] = [watch('names, credentials and trees'), watch('routes')];
+  const [common, entry] = [watch('names, secrets and uploads'), watch('routes')];
   const [limits, machines] = [watch('the limits of projects'), watch('the machines')];
   const records = {
     limits: limits.add('limits'),

@@ -55,7 +55,7 @@ test('only the store of the accepted restore is trusted, also after others have 
   const check = checkWith(accepted);
   await expect(check.verify()).rejects.toThrow('not trusted');
   writeRestore('other', 'held');
-  await expect(check.verify()).rejects.toThrow('not the store of the restore wanted');
+  await expect(check.verify()).rejects.toThrow('not the etcd of the restore wanted');
   writeRestore('wanted', 'held');
   await check.verify();
   expect(check.isTrusted()).toBe(true);

@@ -225,7 +225,7 @@ export class StoreIdentityCheck {
     const isOther = wanted !== undefined && restore?.id !== wanted;
     if (stored !== null && revision < floor && !isOther) this.#distrustForever();
     const basic = this.#problemWith(stored, revision, floor);
-    if (isOther) this.#objection = `it is not the store of the restore ${wanted}`;
+    if (isOther) this.#objection = `it is not the etcd of the restore ${wanted}`;
     else this.#objection = basic === null ? ((await this.#options.objection?.()) ?? null) : null;
     const problem = basic ?? this.#objection;
     const log = problem === null ? await this.#readLog(restore) : null;
@@ -319,7 +319,7 @@ export class StoreIdentityCheck {
       compare: [{ target: 'create', key: keys.cluster, equals: 0 }],
       success: [put(keys.cluster, value)],
     });
-    if (succeeded) log.info({ key: keys.cluster }, 'made the cluster record of a new store');
+    if (succeeded) log.info({ key: keys.cluster }, 'made the cluster record of a new etcd');
     const answer = await store.txn({ success: [getKey(keys.cluster)] });
     // If the key is missing again, the store is being wiped. The next check decides.
     if (answer.gets[0]?.keys[0] !== undefined) await this.#evaluate(answer, 0);
@@ -328,7 +328,7 @@ export class StoreIdentityCheck {
 
   #problemWith(stored: StoredKey | null, revision: Revision, floor: Revision): string | null {
     const { keys } = this.#options;
-    if (stored === null) return `${keys.cluster} is missing: the store was wiped or is another one`;
+    if (stored === null) return `${keys.cluster} is missing: etcd was wiped or is another one`;
     const parsed = parseClusterIdRecord(stored);
     if (parsed.type === 'malformed') return `${keys.cluster} ${parsed.problem}`;
     const { id } = parsed.record;
@@ -353,14 +353,14 @@ export class StoreIdentityCheck {
       problem === this.#objection
         ? `see ${manualPage('docs/guides/backup.md', { withPath: true })}`
         : acceptRemedy;
-    const message = `the store is not trusted: ${problem}; ${remedy}`;
+    const message = `etcd is not trusted: ${problem}; ${remedy}`;
     if (problem === null) this.#distrust = null;
     else if (before?.message !== message) {
       this.#distrust = new StoreUntrustedError(message);
-      this.#options.log.error({ problem }, 'the store is not trusted; nothing is touched');
+      this.#options.log.error({ problem }, 'etcd is not trusted; nothing is touched');
     }
     if ((before === null) !== (this.#distrust === null)) {
-      if (problem === null) this.#options.log.info({}, 'the store is trusted again');
+      if (problem === null) this.#options.log.info({}, 'etcd is trusted again');
       this.#listeners.call();
     }
   }
@@ -380,7 +380,7 @@ export class StoreIdentityCheck {
       .run(() => knownStore.save(record))
       .catch((err: unknown) => {
         this.#savedRevision = 0;
-        log.error({ err }, 'could not save which store this machine belongs to');
+        log.error({ err }, 'could not save which etcd this machine belongs to');
       });
   }
 }

@@ -83,7 +83,7 @@ test.each([{ recordVersion: 11 }, { cannotConfine: true }] as const)(
     change('m1', facts);
     cluster.machine('m2').file(unit, marked);
     expect(places()).toEqual(['m2']);
-    expect(onFirst()).toMatchObject({ reason: expect.stringContaining('too old for confined') });
+    expect(onFirst()).toMatchObject({ reason: expect.stringContaining('too old for sandboxed') });
     change('m2', facts);
     expect(places()).toEqual(['m2']);
   },

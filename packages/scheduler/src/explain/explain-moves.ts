@@ -58,7 +58,7 @@ export function explainDrain(
   // A kept unit need not have an assignment.
   for (const unit of model.kept) {
     if (reportedState(model, unit, machine)?.kept === undefined || host?.placed.has(unit)) continue;
-    const reason = `${unit} is kept there since a restore`;
+    const reason = `${unit} is unmanaged there since a restore`;
     found.set(unit, { unit, type: 'stays', to: null, order: null, reason });
   }
   return [...found.values(), ...left]

@@ -262,7 +262,7 @@ test.each<[string, () => Cluster, string[]]>([
       return lost(cluster, 'm1', 'm2', 'm3');
     },
     [
-      'pending: its machine m1 is down and the brake is on (3 of 4 machines are down): it stays there until it is back or its loss is accepted',
+      'pending: its machine m1 is down and failover is paused (3 of 4 machines are down): it stays there until it is back or its loss is accepted',
       'm1 absent: least loaded',
       'm4 able: it could run there as well',
     ],

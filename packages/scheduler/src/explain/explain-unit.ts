@@ -98,7 +98,7 @@ export function pendingReason(
     return { code: 'data-absent', reason: describeDataLocation(model.snapshot, name, pin) };
   const gone = absent === undefined ? '' : `its machine ${absent.machine} is down`;
   if (absent !== undefined && held.has(absent.machine)) {
-    const reason = `${gone} and the brake is on (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
+    const reason = `${gone} and failover is paused (${brake?.reason ?? ''}): it stays there until it is back or its loss is accepted`;
     return { code: 'brake', reason };
   }
   const { reason: why, namesAbsence = false } = unplaced.get(name) ?? {};
@@ -248,7 +248,7 @@ function notesOn({ model, plan }: DryRun, unit: Unit, holders: PlacementVerdict[
     );
   }
   if (model.credentials.outdated.has(unit.name)) {
-    notes.push('it has still to be restarted for a new value of a credential');
+    notes.push('it has still to be restarted for a new value of a secret');
   }
   for (const cycle of plan.cycles) {
     if (!cycle.includes(unit.name)) continue;
@@ -266,7 +266,8 @@ function wayNotes(model: Model, spec: UnitSpec, [holder]: readonly PlacementVerd
   const host = holder && model.hosts.get(holder.machine);
   if (host === undefined || !isRunning(model, spec.name, host.id)) return [];
   const next = model.pending.get(spec.name) ?? spec;
-  if (next.requirements.isBlueGreen) return ['a new file runs in a surge copy first (Strategy=)'];
+  if (next.requirements.isBlueGreen)
+    return ['a new file runs in a temporary instance first (Strategy=)'];
   const way = chooseRestartStrategy(model, next, host);
   if (way === null) return [];
   const how =

@@ -34,7 +34,7 @@ export function surgeCapacityWarnings(
     if (unplaced === undefined) return [];
     const own = holderOf(outcome.model.snapshot, withoutSurgePrefix(name))?.machine;
     const { reason } = unplaced.machines.find(({ machine }) => machine === own) ?? unplaced;
-    const warning = `no machine can take its surge copy (${reason}), so the update would fail and the old version keep running: add a machine, unload units (stopped ones keep their share), or apply the files without Strategy=blue-green`;
+    const warning = `no machine can take its temporary instance (${reason}), so the update would fail and the old version keep running: add a machine, unload units (stopped ones keep their share), or apply the files without Strategy=blue-green`;
     return [[withoutSurgePrefix(name), warning]];
   });
 }

@@ -80,7 +80,7 @@ export class GarbageCollector {
     const bundles = this.#bundles.due(snapshot, now);
     if (bundles.size > 0) {
       const removed = await leadership.removeBundles(bundles);
-      log.info({ removed }, 'removed the records of trees that no unit file names');
+      log.info({ removed }, 'removed the records of uploads that no unit file names');
     }
     if (due.length === 0) return;
     const removed = await leadership.removeFiles(

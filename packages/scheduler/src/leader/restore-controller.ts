@@ -95,7 +95,7 @@ export class RestoreController {
     const origin = restore.acceptedBy ?? { by: 'musterctl accept' };
     const losses = lost.map((machine) => ({ machine, isForgotten: false, origin }));
     if ((await leadership.endHold({ ...restore, late }, losses)) === 'committed')
-      log.info({ restore: restore.id, lost }, 'the hold after the restore is over');
+      log.info({ restore: restore.id, lost }, 'the pause after the restore is over');
     return undefined;
   }
 
@@ -120,7 +120,8 @@ export class RestoreController {
     const writes = release.map(({ unit, machine }) => ({ unit, machine, origin }));
     const revision = await leadership.writeReleases(writes, remove);
     if (revision === null) return;
-    for (const { unit, machine } of writes) log.info({ unit, machine }, 'a kept unit is released');
+    for (const { unit, machine } of writes)
+      log.info({ unit, machine }, 'an unmanaged unit is released');
     await waitForRevision(this.#context, revision);
   }
 }

@@ -38,7 +38,7 @@ export class SurgeController {
       await waitUntilVisible(this.#context, isSeen);
     } catch (err) {
       // A full etcd must not keep the leader from its other work.
-      log.warn({ err }, 'cannot create or destroy surge copies now');
+      log.warn({ err }, 'cannot create or destroy temporary instances now');
     }
   }
 }

@@ -116,8 +116,8 @@ export async function writeBrakeAndLosses(
   if (record !== null) {
     const result = await leadership.writeBrake({ ...record, at: clock.now() }, recordRevision);
     const message = record.isOn
-      ? 'the brake is on: units of absent machines stay where they are'
-      : 'the brake is off';
+      ? 'failover is paused: units of machines that are down stay where they are'
+      : 'failover is not paused';
     if (result === 'committed') log.warn({ ...record }, message);
   }
   if (endedLosses.length > 0) await leadership.endLosses(endedLosses);
@@ -143,7 +143,7 @@ export async function endCredentialTrials(
   for (const verdict of decideCredentialTrials(readModel(), clock.now())) {
     // A damaged value or a full etcd must not keep the leader from its other work.
     await writeVerdict(context, verdict).catch((err: unknown) =>
-      log.warn({ err }, 'cannot end the trial of a credential now'),
+      log.warn({ err }, 'cannot end the test of a secret now'),
     );
   }
 }
@@ -170,6 +170,5 @@ async function writeVerdict(
     restartsUnits: true,
     rollback,
   });
-  if (written !== null)
-    log.warn({ credential: name, reason: rollback }, 'rolled a credential back');
+  if (written !== null) log.warn({ credential: name, reason: rollback }, 'rolled a secret back');
 }

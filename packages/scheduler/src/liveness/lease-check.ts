@@ -41,7 +41,7 @@ export class OverdueLeaseFinder {
     } catch (err) {
       log.warn(
         { err },
-        'cannot read the leases of machines: units of absent machines are not moved',
+        'cannot read the leases of machines: units of machines that are down are not moved',
       );
       return null;
     }

@@ -18,7 +18,7 @@ export function keptSinceRestoreReason(snapshot: ClusterSnapshot, name: string):
   if (copy === null || keptCopyDifference(snapshot, copy) === null) return null;
   if (isKeptCopyOverruled(snapshot, copy) || holderOnOtherMachine(snapshot, copy) !== undefined)
     return null;
-  return `it is kept on ${copy.machine} since a restore, until it is changed or \`musterctl accept --replace\` releases it`;
+  return `it is unmanaged on ${copy.machine} since a restore, until it is changed or \`musterctl accept --replace\` releases it`;
 }
 
 /** Whether a user has changed or released the unit since the restore, so that its record wins. */

@@ -193,7 +193,7 @@ function moveStatusOf(
   const { name, requirements } = unit;
   const { snapshot, unreadableUnits, specs } = model;
   if (snapshot.states.get(name)?.get(host.id)?.kept !== undefined)
-    return { type: 'stays', reason: `${name} is kept there since a restore` };
+    return { type: 'stays', reason: `${name} is unmanaged there since a restore` };
   if (unreadableUnits.has(name)) return { type: 'stays', reason: `${name} cannot be read` };
   if (requirements.isGlobal) return { type: 'stays', reason: 'it is global' };
   if (requirements.machineId !== null && !isMisplaced(model, unit, host)) {

@@ -138,12 +138,12 @@ test('a loaded unit is moved unless it runs', () => {
 
 test('nothing is moved while a machine is absent or the brake is on', () => {
   const cluster = settled(['m1', 'm2', 'm3'], named(9)).machine('m4').lose('m3');
-  expect(planOf(cluster)).toEqual({ obstacle: 'machine m3 is absent', moves: [] });
+  expect(planOf(cluster)).toEqual({ obstacle: 'machine m3 is down', moves: [] });
   cluster.machine('m3');
   expect(planOf(cluster).obstacle).toBeNull();
   const brake = { isOn: true, machines: [], reason: '', at: 0, modRevision: 1 };
   cluster.brake = brake;
-  expect(planOf(cluster).obstacle).toMatch(/^the brake is on/);
+  expect(planOf(cluster).obstacle).toMatch(/^failover is paused/);
 });
 
 test('units that follow each other move together, to a machine that takes all of them', () => {

@@ -38,11 +38,11 @@ export function rebalanceBlocker(model: Model): string | null {
   for (const { canary } of snapshot.packageUpdates.values())
     if (canary?.soak !== undefined) return `machine ${canary.machine} soaks new packages`;
   if (movesUnderWay(snapshot.moves).length > 0) return 'units are moved for other reasons';
-  if (snapshot.brake?.isOn === true) return 'the brake is on, as many machines are absent';
+  if (snapshot.brake?.isOn === true) return 'failover is paused, as many machines are down';
   const [first, ...others] = [...absent].sort();
   if (first === undefined) return staleProxyRoutesReason(model);
   const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
-  return `machine ${first} is absent${more}`;
+  return `machine ${first} is down${more}`;
 }
 
 /** Yields the moves of a rebalance, and applies each to the model before finding the next. */

@@ -88,7 +88,7 @@ function refusalsOf(
     if (state === 'unavailable')
       return { id, why: upgrade.refusal ?? `It could not download the release: ${error}` };
     if (needsRepair && id === canary.machine)
-      return { id, why: 'It could not take the upgrade back before its last update is repaired.' };
+      return { id, why: 'It could not roll the upgrade back before its last update is repaired.' };
     return state === 'ready' && upgrade.refusal !== undefined ? { id, why: upgrade.refusal } : [];
   });
   const why = 'Its musterd is too old for a release upgrade: upgrade muster there first.';

@@ -90,8 +90,8 @@ function abandonMachine(
 ): string {
   if (!isMachineForgotten(plan, machine)) return `machine ${machine} is gone`;
   wanted.delete(machine);
-  plan.withdrawalReasons.set(copyKey(unit, machine), 'its machine was forgotten');
-  return `machine ${machine} was forgotten`;
+  plan.withdrawalReasons.set(copyKey(unit, machine), 'its machine was removed');
+  return `machine ${machine} was removed`;
 }
 
 /** Frees what is reserved for the unit, before its machine is chosen again. */

@@ -25,7 +25,7 @@ export function keepReleasedCopy(
   const hasEnded = isPresent
     ? isDown(reportedState(plan.model, unit, machine)) && !mayBeTriggered(plan, assignment)
     : isMachineForgotten(plan, machine);
-  const reason = isPresent ? 'it does not run there any more' : 'its machine was forgotten';
+  const reason = isPresent ? 'it does not run there any more' : 'its machine was removed';
   if (hasEnded) plan.withdrawalReasons.set(copyKey(unit, machine), reason);
   else wanted.set(machine, assignment);
 }

@@ -150,7 +150,7 @@ function decideGlobal(plan: PlanState, unit: UnitSpec): void {
     if (isLeaving === true) continue;
     const host = model.hosts.get(machine);
     if (host === undefined && isMachineForgotten(plan, machine)) {
-      plan.withdrawalReasons.set(copyKey(unit.name, machine), 'its machine was forgotten');
+      plan.withdrawalReasons.set(copyKey(unit.name, machine), 'its machine was removed');
       continue;
     }
     // An absent machine keeps its assignment: a short outage must not stop a global unit.

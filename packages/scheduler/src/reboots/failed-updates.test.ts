@@ -48,7 +48,7 @@ test('a service that hangs in its start does not hold an undo up', () => {
   s.cluster.state('a.service', 'm1', 'activating', { subState: 'start' });
   expect(s.step()).toBe('stays: a.service: it runs now');
   addUpdates(s, { canary: { ...canary, undos: [{ machine: 'm1', stage: 'draining' }] } });
-  expect(s.step()).toBe('draining: it may take its update back');
+  expect(s.step()).toBe('draining: it may roll its update back');
 });
 
 test('a machine fails its check if most others do not reach it through the tunnel', () => {

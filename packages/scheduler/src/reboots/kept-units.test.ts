@@ -8,7 +8,7 @@ test('a machine with a kept unit is rebooted only with --force', () => {
   const copies = s.cluster.states.get('log.service');
   const state = copies?.get('m1');
   if (state !== undefined) copies?.set('m1', { ...state, kept, answers: 0 });
-  expect(s.step()).toContain('stays: log.service: it is kept there since a restore');
+  expect(s.step()).toContain('stays: log.service: it is unmanaged there since a restore');
   expect(s.task('draining', { isForced: true }).step()).toMatch(/^rebooting/);
 });
 

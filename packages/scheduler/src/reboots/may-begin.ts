@@ -41,7 +41,7 @@ export function rebootStartBlocker(
   const machine = snapshot.machines.get(reboot.id);
   if (machine === undefined) return 'it is down';
   if (machine.awaySince !== null) return 'musterd was stopped there';
-  if (snapshot.brake?.isOn === true) return 'the brake is on, as many machines are down';
+  if (snapshot.brake?.isOn === true) return 'failover is paused, as many machines are down';
   return (
     osUpdateBlocker(context, reboot) ??
     dataOperationBlocker(context, reboot) ??

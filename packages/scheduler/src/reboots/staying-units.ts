@@ -136,7 +136,7 @@ function isComingBack({ task }: Maintenance): boolean {
 /** A kept unit blocks a reboot, because it would come back as the backup has it, or not at all. */
 function keptBlocker(model: Model, id: string): string | null {
   const name = [...model.kept].sort().find((each) => reportedState(model, each, id)?.kept);
-  return name === undefined ? null : `${name}: it is kept there since a restore; ${wayOut}`;
+  return name === undefined ? null : `${name}: it is unmanaged there since a restore; ${wayOut}`;
 }
 
 /** A service that hangs in its start because of an update must not keep that from being undone. */

@@ -15,7 +15,7 @@ beforeEach(() => {
 describe.each<Case>([
   ['musterd was stopped there', () => s.machine({ awaySince: 1 })],
   [
-    'the brake is on',
+    'failover is paused',
     () => (s.cluster.brake = { isOn: true, machines: [], reason: '', at: 0, modRevision: 1 }),
   ],
   ['m2 has the only slot', () => s.group({ slots: 1 }).task('checking', {}, 'm2')],

@@ -77,7 +77,7 @@ function describePackageWork({ model: { snapshot } }: RebootContext, { id, task 
   if (updates === undefined || undoOf(updates, id) === undefined) return 'it installs its packages';
   const report = snapshot.machines.get(id)?.system?.packages;
   const isStuck = report?.undo?.state === 'undoing' && report.error !== undefined;
-  return `it takes its update back${isStuck ? `, and retries after an error: ${report.error}` : ''}`;
+  return `it rolls its update back${isStuck ? `, and retries after an error: ${report.error}` : ''}`;
 }
 
 function booted(context: RebootContext, task: RebootTask, machine: Machine): RebootDecision {
@@ -181,7 +181,7 @@ function permitUndo({ model, at }: RebootContext, { id, task }: Reboot): RebootD
   const updates = model.snapshot.packageUpdates.get(task.group);
   if (updates?.canary === undefined || undoOf(updates, id)?.stage !== 'draining') return null;
   const canary = withUndo(updates.canary, { machine: id, stage: 'undoing' });
-  const why = 'it may take its update back';
+  const why = 'it may roll its update back';
   return { next: { ...task, since: at }, packages: { ...updates, canary }, why };
 }
 

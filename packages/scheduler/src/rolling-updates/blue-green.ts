@@ -184,13 +184,19 @@ export function surgeFaultOf(
   if (surgeVersionOf(model.snapshot, unit.name) !== unit.hash) return null;
   const sidecar = dependencyStoppedWith(model.snapshot, unit);
   if (sidecar !== null) {
-    const reason = `its surge copy needs ${sidecar}, which stops when the instance restarts: use Wants= for it, or remove Strategy=blue-green`;
+    const reason = `its temporary instance needs ${sidecar}, which stops when the instance restarts: use Wants= for it, or remove Strategy=blue-green`;
     return { code: 'failed', reason, invocationId: null, machine: own.machine };
   }
   const copy = currentSurgeCopy(model.snapshot, unit);
   if (copy !== undefined && model.hosts.has(copy.machine)) {
     const fault = rollingUpdateFaultOf(model, copy);
-    return fault && { ...fault, machine: copy.machine, reason: `as a surge copy, ${fault.reason}` };
+    return (
+      fault && {
+        ...fault,
+        machine: copy.machine,
+        reason: `as a temporary instance, ${fault.reason}`,
+      }
+    );
   }
   const [spec, host] = [model.specs.get(surgeNameOf(unit.name)), model.hosts.get(own.machine)];
   if (spec === undefined || host === undefined || !hasRunningAgent(model, host.id)) return null;
@@ -201,7 +207,7 @@ export function surgeFaultOf(
     (each) => each.terminating.size === 0 && rejectionReason(model, spec, each) !== null,
   );
   if (refusal === null || !isFull || !upTimer.hasRunLasted(spec.name, placementMs)) return null;
-  const reason = `no machine can take its surge copy (${refusal.reason})`;
+  const reason = `no machine can take its temporary instance (${refusal.reason})`;
   return { code: 'failed', reason, invocationId: null, machine: host.id };
 }
 

@@ -46,7 +46,7 @@ export function abandonedInstanceBlocker(model: Model, name: string): TurnBlocke
 
 const waitReasons = {
   starting:
-    'the surge copies have to be up first, and the proxies have to load any new access rule',
-  switched: 'the surge copies get the requests, and it stays ready for a switch back',
+    'the temporary instances have to be up first, and the proxies have to load any new access rule',
+  switched: 'the temporary instances get the requests, and it stays ready for a switch back',
   restarting: null,
 } as const;

@@ -238,7 +238,7 @@ async function gatherBundles(
       present.push(digest);
     } catch (err) {
       signal.throwIfAborted();
-      log.warn({ tree: digest, err }, 'cannot get a tree for a backup');
+      log.warn({ tree: digest, err }, 'cannot get an upload for a backup');
       lost.push(digest);
     }
   }

@@ -42,7 +42,7 @@ export function createStorageClaimer(state: string): BackupStorageClaimer {
       if (found !== null) return { projectsKey: found, isNew };
       if (isReadOnly)
         refuse(
-          'a trial, or a restore that is not accepted yet, can only use storage that the cluster has used before',
+          'a test restore, or a restore that is not accepted yet, can only use storage that the cluster has used before',
         );
       const projectsKey = knownKey ?? randomBytes(32).toString('hex');
       const save = ['backup', '--host', clusterId, '--stdin', '--stdin-filename', keyFile];

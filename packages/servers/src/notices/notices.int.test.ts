@@ -126,7 +126,7 @@ test('a worker follows a restore, and the old only server steps down when it boo
     await old.daemon.start();
     expect((await old.client.version()).standing).toContain(remedy);
     await expect(old.client.problems()).rejects.toThrow(remedy);
-    await old.daemon.says(({ msg }) => msg.startsWith('the store is not trusted'));
+    await old.daemon.says(({ msg }) => msg.startsWith('etcd is not trusted'));
     await until('etcd to be stopped', () => /stop .*muster-etcd/.test(old.systemctlCalls()));
     expect(await leaderKey()).toBe(0);
     await old.daemon.stop();

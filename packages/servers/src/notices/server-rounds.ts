@@ -114,7 +114,7 @@ export async function createRestoreNotice(
   // This read also checks that the store is still the trusted one.
   const authorities = await registry.access.authorities();
   const known = await registry.identity.known();
-  if (authorities === null || known === null) throw new Error('the store has no authorities');
+  if (authorities === null || known === null) throw new Error('etcd has no authorities');
   const notice: RestoreNotice = {
     cluster: known.clusterId,
     restore: restore && {

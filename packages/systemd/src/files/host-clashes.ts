@@ -46,7 +46,7 @@ export function findUnitWithProjectPrefix(
   if (found === undefined) return null;
   if (!hasProjectPrefix(project, basename(found)))
     return `this machine has ${found} of its own: rename the unit to ${projectNamePrefix(project)}NAME`;
-  return `this machine has ${found} of its own, but names with ${projectNamePrefix(project)} belong to a confined project: rename or remove it`;
+  return `this machine has ${found} of its own, but names with ${projectNamePrefix(project)} belong to a sandboxed project: rename or remove it`;
 }
 
 /** Returns an error message if one of the units, or its template, is the host's and not muster's. */

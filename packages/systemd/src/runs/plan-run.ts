@@ -88,7 +88,7 @@ export async function planExec(
   if (confinedBackupProjectOf(written) !== null) assertOnlyBackup(unit, written, request);
   const project = readConfinedMark(written)?.project ?? confinedBuilderProjectOf(unit, written);
   if ((readConfinedMark(named.text)?.project ?? project) !== project)
-    refuse(`${unit} is not confined like its timer: apply the project again`);
+    refuse(`${unit} is not sandboxed like its timer: apply the project again`);
   if (project !== null) {
     const problem = await parts.checkConfinedUnit(unit, { hash, text: written });
     if (problem !== null) refuse(`${unit} cannot run here: ${problem}`);

@@ -4,7 +4,7 @@
 #
 # musterd sets these variables for the freeze:
 # - UPGRADE: "yes" or "forced", if the sources may be changed to the confirmed release.
-# - UNDO_REFUSAL: why the machine could not take the upgrade back.
+# - UNDO_REFUSAL: why the machine could not roll the upgrade back.
 # - STICKY_PROGRAMS: UNIT=PATH for each program of a sticky unit.
 #
 # The directory "release" exists only if the freeze is an upgrade. It has these files:
@@ -270,7 +270,7 @@ assert_undo_possible() {
     refusal='it was not booted by GRUB'
   fi
   [ -z "$refusal" ] ||
-    fail "the machine could not take the upgrade back, because $refusal. Change that, or add --force"
+    fail "the machine could not roll the upgrade back, because $refusal. Change that, or add --force"
 }
 
 # These images need a new boot loader on the EFI partition, which no undo restores (Debian bug 1132330).

@@ -166,7 +166,7 @@ export class KeptSystem implements UpdateUndo {
     const { status, stdout, errorText } = await runProgram([...program, verb, ...args], options);
     if (status !== 0) {
       const reason = errorText.trim() || "see 'journalctl -t muster-undo'";
-      throw new Error(`the step '${verb}' of the undo program has failed: ${reason}`);
+      throw new Error(`the step '${verb}' of the rollback program has failed: ${reason}`);
     }
     const lines = [...stdout.matchAll(/^(\S+) (.*)$/gm)];
     return new Map(lines.map(([, name = '', value = '']) => [name, value]));

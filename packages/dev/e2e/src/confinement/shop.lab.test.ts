@@ -105,7 +105,7 @@ Once=yes
 
   test('what the host has with the prefix stays closed', async () => {
     await lab.sh(1, 'mkdir -p /etc/credstore; touch /etc/credstore/shop-db-password');
-    expect(await refusal('run shop-db -- true')).toContain('has a credential shop-db-password');
+    expect(await refusal('run shop-db -- true')).toContain('has a secret shop-db-password');
     await lab.sh(1, 'mv /etc/credstore/shop-db-password /etc/systemd/system/shop-own.service');
     for (const command of ['journal shop-db', 'status shop-db', 'restart shop-worker'])
       expect(await refusal(command)).toContain('/shop-own.service of its own');

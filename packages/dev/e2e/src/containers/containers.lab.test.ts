@@ -295,7 +295,7 @@ test("Secret= gives a container's user a credential, unless podman has that secr
   const seen = (): Promise<string> => lab.sh(2, `podman exec systemd-vault_1 sh -c '${inside}'`);
   await lab.sh(2, 'printf mine | podman secret create own -');
   await ctl('credential set own old');
-  await expect(ctl('start vault@1')).rejects.toThrow('pw is not set: musterctl credential set pw');
+  await expect(ctl('start vault@1')).rejects.toThrow('pw is not set: musterctl secret set pw');
   await ctl('credential set pw old');
   expect(await seen()).toBe('sword-1sword-1minesword-1\n1000:5:400');
   await ctl('credential set pw new');

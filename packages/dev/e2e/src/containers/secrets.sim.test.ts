@@ -31,7 +31,7 @@ const pass = (ms: number): Promise<void> => cluster.clock.advance(ms);
 test('a container waits for its secret, is restarted for a new value, and leaves nothing', async () => {
   await cluster.write('a.service', container());
   const [state] = await cluster.states('a.service');
-  expect([jobs, state?.problem]).toEqual([[], 'db is not set: musterctl credential set db']);
+  expect([jobs, state?.problem]).toEqual([[], 'db is not set: musterctl secret set db']);
   for (const value of ['one', 'two']) {
     await cluster.setCredential('db', value);
     await pass(20_000);

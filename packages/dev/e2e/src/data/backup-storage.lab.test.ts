@@ -109,7 +109,7 @@ exec nice -n -10 /usr/bin/restic "$@"`;
   for (const unit of ['wiki-db-backup', 'wiki-db-backup.timer'])
     await expect(deployer(`run ${unit} -- env`)).rejects.toThrow('takes no command');
   for (const change of ['set wiki_backup.env restic.env', 'remove wiki_backup.env'])
-    await expect(deployer(`credential ${change}`)).rejects.toThrow('no credential of wiki');
+    await expect(deployer(`credential ${change}`)).rejects.toThrow('no secret of wiki');
   await expect(deployer('data get wiki-db rows --from db')).rejects.toThrow(/admin|deployer/);
   await expect(deployer('data list wiki-db')).rejects.toThrow(/admin|deployer/);
   expect(await ctl('data get wiki-db rows')).toMatch(/^row$/m);

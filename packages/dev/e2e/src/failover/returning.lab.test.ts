@@ -193,7 +193,7 @@ describe('three of five machines are cut off at once', () => {
 
   test('their units are not started elsewhere, and the status shows the reason', async () => {
     await cut(gone);
-    const status = await waitForStatus(/The brake is on/);
+    const status = await waitForStatus(/Failover is paused/);
     expect(status).toContain('3 of 5 machines are down');
     for (const machine of gone) {
       expect(status).toContain(`${cluster.at(machine).name}: 1 unit, held back`);
@@ -211,7 +211,7 @@ describe('three of five machines are cut off at once', () => {
       'the brake to be off',
       async () => {
         const { stdout } = await cluster.lab.musterctl(['brake']);
-        return /^The brake is off since .*, 3 of them are back\.$/m.test(stdout)
+        return /^Failover is not paused since .*, 3 of them are back\.$/m.test(stdout)
           ? { done: true, value: undefined }
           : { done: false, saw: stdout };
       },
@@ -223,17 +223,19 @@ describe('three of five machines are cut off at once', () => {
 
   test('after an operator has released the brake, their units run elsewhere, and later only one copy is left', async () => {
     await cut(gone);
-    await waitForStatus(/The brake is on/);
+    await waitForStatus(/Failover is paused/);
     const released = await cluster.lab.musterctl(['brake', 'release', '--yes']);
     expect(released.stdout.match(/ is accepted as lost\.$/gm)).toHaveLength(3);
     for (const unit of held) await cluster.waitForActive(unit, [1, 2], 30_000, 1);
-    expect((await cluster.lab.musterctl(['brake'])).stdout).toMatch(/^The brake is off since/);
+    expect((await cluster.lab.musterctl(['brake'])).stdout).toMatch(
+      /^Failover is not paused since/,
+    );
     await mend(gone);
     const now = await waitForOneEach(units);
     expect(now.filter(({ machine }) => gone.includes(machine))).toEqual([]);
     const events = await cluster.lab.musterctl(['events', '--type', 'brake-off']);
-    expect(events.stdout).toMatch(/the brake is off, 3 of them are back/);
-    expect(events.stdout).toMatch(/the brake is off, \S+ accepts the loss of 3/);
+    expect(events.stdout).toMatch(/failover is not paused, 3 of them are back/);
+    expect(events.stdout).toMatch(/failover is not paused, \S+ accepts the loss of 3/);
   });
 });
 

@@ -187,7 +187,7 @@ test('sync builds a commit once, and does not repeat a failed build at once', as
     await run('apply', '--yes', '--rebuild', `${top}/repo/units`);
     await run('rollout', 'undo', 'site', '1');
     execFileSync('sh', ['-c', 'rm sync-*.json'], { cwd: top });
-    expect(await sync()).toMatch(/^Nothing new for site in \w+: the undo stays.\nstatus 0$/);
+    expect(await sync()).toMatch(/^Nothing new for site in \w+: the rollback stays.\nstatus 0$/);
   } finally {
     await run('destroy', '--yes', '--project', 'site');
     rmSync(top, { recursive: true });

@@ -316,7 +316,7 @@ test('a musterd without a store starts no unit with files, and others as they ar
   const old =
     '[Service]\nExecStart=/bin/sleep 1000\nEnvironmentFile=a.env\n\n[X-Fleet]\nFiles=a:/a\n';
   await cluster.write('old.service', old);
-  expect((await state())?.problem).toBe('this musterd has no store for files');
+  expect((await state())?.problem).toBe('this musterd cannot keep uploaded files');
   expect(await cluster.machine(1).up()).toEqual(['old.service']);
   expect(cluster.machine(1).systemd.peek('old.service')?.startedWith).toBe(old);
 });

@@ -162,7 +162,7 @@ test('a worker that is locked out says why, hears of its revocation, and can lea
   const { id } = cluster.at(worker);
   await untilText(() => admin(`machine forget --yes ${id}`), /./);
   await lab.sh(worker, 'nft delete table ip provider');
-  await untilText(workerStatus, /revoked or forgotten this machine/);
+  await untilText(workerStatus, /revoked or removed this machine/);
   expect(await rulesOf(1)).not.toContain(addressEndingIn(94));
   expect(await lab.sh(worker, 'musterctl leave --yes')).toContain('has left the cluster');
 });

@@ -4,7 +4,7 @@ import { offlineMs } from '@muster/sim/in-memory/musterd';
 
 const service = (lines = 'LoadCredential=db'): string =>
   `[Service]\nExecStart=/bin/sleep infinity\n${lines}\n`;
-const notSet = 'db is not set: musterctl credential set db';
+const notSet = 'db is not set: musterctl secret set db';
 
 let cluster: MemoryCluster;
 let machine: MemoryMachine;
@@ -162,7 +162,7 @@ describe('while values cannot be fetched', () => {
     await pass(5_000);
     expect(await problem()).toBeNull();
     await pass(30_000);
-    expect(await problem()).toMatch(/^cannot get the credential db: no server answers/);
+    expect(await problem()).toMatch(/^cannot get the secret db: no server answers/);
     end();
     await pass(35_000);
     expect([jobs, await problem()]).toEqual([['start one', 'restart two'], null]);

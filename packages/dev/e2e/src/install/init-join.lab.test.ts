@@ -248,7 +248,7 @@ test('etcd refuses a revoked worker until it joins again', async () => {
   await lab.sh(1, `musterctl certificate revoke --yes ${machines.at(worker).id}`);
   await expect(machines.etcdctl(worker, 1, 'get', '/muster/cluster')).rejects.toThrow('denied');
   await lab.sh(worker, 'systemctl restart musterd');
-  await untilText(() => lab.sh(worker, 'journalctl -u musterd -n 30'), /revoked or forgotten/);
+  await untilText(() => lab.sh(worker, 'journalctl -u musterd -n 30'), /revoked or removed/);
   expect(await lab.sh(worker, machines.joinCommand('worker'))).toContain('is a worker now');
 });
 

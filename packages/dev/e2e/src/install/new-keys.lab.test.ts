@@ -141,7 +141,7 @@ test('recover --new-keys ends in one state, even if it is killed after each step
   const output = await lab.sh(m1, recover);
   expect(await machines.files(m1)).toBe(before);
   expect(output).toContain(`To bring ${nameOf(m2)} and ${nameOf(m3)} back`);
-  expect(output).toMatch(/Credentials, .*: db-password$/m);
+  expect(output).toMatch(/Secrets, .*: db-password$/m);
   for (const machine of [m2, m3]) {
     await untilText(() => said(machine, 'musterctl list-units'), /the cluster has new keys/);
     await untilText(() => lab.sh(machine, 'systemctl show -P MainPID muster-etcd'), '0');

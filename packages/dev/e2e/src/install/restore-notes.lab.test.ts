@@ -52,9 +52,9 @@ test('the restore keeps the revocation, and accept names all that differs', asyn
   await Promise.all([m1, w1].map((machine) => lab.boot(machine)));
   expect(await sh('musterctl restore b --yes')).toContain('Valid in the backup, but revoked: bob.');
   expect(await asBob()).not.toBe(0);
-  const preview = await untilText(() => sh('musterctl accept --dry-run'), /credential key/);
+  const preview = await untilText(() => sh('musterctl accept --dry-run'), /secret key/);
   expect(preview).toContain(`db.service has moved from ${server} to ${worker} since the backup`);
-  expect(preview).toContain(`The credential key is newer on ${worker}`);
+  expect(preview).toContain(`The secret key is newer on ${worker}`);
   expect(preview).toContain('The backup lacks the last run of job.service');
   expect(preview).toContain('revoked: bob.');
   expect(preview).not.toMatch(/data are old|No server knows/);
@@ -65,7 +65,7 @@ test('the unit starts with its data and the newer password, until the backup is 
   await untilText(() => isActive(w1), 'active');
   expect(await sh('journalctl -qb -u db.service')).toBe('');
   expect(await lab.sh(w1, 'cat /run/credstore/key')).toBe('new');
-  expect(await sh('musterctl status')).toContain('The credential key is newer');
+  expect(await sh('musterctl status')).toContain('The secret key is newer');
   expect(await sh('musterctl accept --yes --replace key')).toContain('being restarted');
   const seen =
     'cat /proc/$(systemctl show -P MainPID db)/root/run/credentials/db.service/key; true';

@@ -126,7 +126,8 @@ test('a trial that is interrupted and repeated serves the named project, and lea
   await expect(laptop.sh('musterctl setup --yes m1 --restore restic.env')).rejects.toThrow(
     'with --trial --project=notes',
   );
-  const [, inTrial] = /The trial runs: see "(.*-trial) status"/.exec(await laptop.sh(trial)) ?? [];
+  const [, inTrial] =
+    /The test restore runs: see "(.*-trial) status"/.exec(await laptop.sh(trial)) ?? [];
   await untilRows(laptop, (await lab.machine(1)).address, sqliteService, 'one');
   expect(await laptop.sh(`${inTrial} run notes -- printenv MUSTER_TRIAL`)).toMatch(/^yes$/m);
   await untilText(
@@ -134,7 +135,9 @@ test('a trial that is interrupted and repeated serves the named project, and lea
     /well$/,
   );
   for (const command of ['data backup notes', 'backup-storage run'])
-    await expect(laptop.sh(`${inTrial} ${command}`)).rejects.toThrow(/ended with[^]*a trial/);
+    await expect(laptop.sh(`${inTrial} ${command}`)).rejects.toThrow(
+      /ended with[^]*a (?:trial|test restore)/,
+    );
   expect(await storedData()).toBe(before);
   expect(await lab.sh(1, 'nft list table ip calls')).toContain('counter packets 0 ');
   expect(await laptop.sh('musterctl servers')).toContain(address);

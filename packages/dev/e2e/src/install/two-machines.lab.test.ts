@@ -90,7 +90,7 @@ test('a backup is restored on the learner as the manual says, and the other serv
     until musterctl status 2>&1 | grep -q 'run "musterctl accept"'; do sleep 0.1; done
     musterctl accept --yes`;
   // The machine with idle.service comes first, because the other one would take that over.
-  expect(await lab.sh(1, byVerb)).toContain('all.service will be kept');
+  expect(await lab.sh(1, byVerb)).toContain('all.service will be unmanaged');
   await lab.sh(2, byFlag);
   await untilText(
     () => lab.sh(2, 'musterctl accept'),

@@ -165,7 +165,7 @@ describe('a single server', () => {
     await rollOut({});
     await until('the soak', ({ stage }) => stage === 'soaking');
     await musterctl('updates undo');
-    await expectRolledBack('has asked to take it back');
+    await expectRolledBack('has asked to roll it back');
   });
 
   test('[nightly] refuses that once a sticky unit has run its new program', async () => {

@@ -18,7 +18,7 @@ test("a lost server is forgotten while etcd's write to it is blocked, and no uni
   ]);
   const before = await cluster.running(['alone.service']);
   await lab.kill(3);
-  await untilText(() => lab.sh(1, `musterctl machine forget --yes ${name}`), /is forgotten/);
+  await untilText(() => lab.sh(1, `musterctl machine forget --yes ${name}`), /is removed/);
   // The removal of the member comes next. These writes fill the buffer of the stream to it.
   await untilText(
     () => lab.sh(1, `grep -cF ${address} /var/lib/muster/membership.json; true`),

@@ -149,7 +149,7 @@ test('a truncated backup is reported as damage, without a retry for each of its 
 
 test('an apply without the layer is refused', async () => {
   expect(await pg.sh('! musterctl apply --yes postgres 2>&1')).toContain(
-    'lose the layer "archive"',
+    'lose the overlay "archive"',
   );
 });
 

@@ -26,7 +26,7 @@ test('a plan suggests the option for a restart that makes requests wait', async 
   );
   const change = await plannedChange(blueGreen);
   expect(change?.way?.order).toBe('blue-green');
-  expect(change?.warnings.join()).not.toMatch(/surge|requests wait/);
+  expect(change?.warnings.join()).not.toMatch(/temporary instance|requests wait/);
 });
 
 test('adding the option restarts nothing', async () => {
@@ -40,12 +40,12 @@ test('if a surge copy does not fit, the plan says so and nothing stops', async (
   const large = `${blueGreen}\nMemoryReservation=60%`;
   await cluster.apply({ units: template('web', 1, 'v1', large) });
   expect((await plannedChange(large))?.warnings).toContainEqual(
-    expect.stringMatching(/^no machine can take its surge copy \(.*memory/i),
+    expect.stringMatching(/^no machine can take its temporary instance \(.*memory/i),
   );
   const { jobs } = cluster;
   expect(await cluster.apply({ units: template('web', 1, 'v2', large) })).toMatchObject({
     state: 'stuck',
-    why: expect.stringContaining('no machine can take its surge copy'),
+    why: expect.stringContaining('no machine can take its temporary instance'),
   });
   await cluster.clock.advance(1_000);
   expect([cluster.jobs, await cluster.programs()]).toEqual([jobs, { 'web@1': 'v1' }]);
@@ -62,7 +62,7 @@ test('a stop during the update also ends the surge copy', async () => {
   expect(await cluster.programs()).toEqual({ 'web@1': 'v1', 'muster-surge.web@1': 'v2' });
   expect(await cluster.progress()).toMatchObject({
     state: 'rolling',
-    why: expect.stringContaining('the surge copies get the requests'),
+    why: expect.stringContaining('the temporary instances get the requests'),
   });
   await cluster.byHand({ name: 'web@1.service', desiredState: 'loaded' });
   await cluster.clock.advance(5_000);

@@ -275,7 +275,7 @@ describe('a followed project', () => {
     expect(await note('destroy-project', ['sync.timer'])).toContain('no sync brings');
     await applyCommit('b', template('web', 2, 'v2'));
     await report('b', { reset: true });
-    expect(await note('apply')).toContain('undoes what differs');
+    expect(await note('apply')).toContain('reverts what differs');
     await cluster.apply({ undo: 0 });
     expect(await note('apply')).toContain('leaves this change');
   });

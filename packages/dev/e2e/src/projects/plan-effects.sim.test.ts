@@ -117,7 +117,7 @@ test('a destroy names the secrets that no other unit uses', async () => {
   await cluster.apply({ units: [service('web', 'v1', loading('own', 'common'))] });
   await cluster.apply({ units: [service('blog', 'v1', loading('common'))] }, 'blog');
   expect((await changeOf('web', { destroy: true }))?.warnings).toEqual([
-    'the secret own stays: musterctl credential remove own',
+    'the secret own stays: musterctl secret remove own',
   ]);
 });
 

@@ -125,7 +125,7 @@ test('a layer that has named itself is taken away only by force or by an undo', 
   await cluster.apply({ units });
   await cluster.apply({ units: template('db', 2, 'v1', layer) });
 
-  expect(await refusals({ units })).toEqual([has('db@.service would lose the layer "archive"')]);
+  expect(await refusals({ units })).toEqual([has('db@.service would lose the overlay "archive"')]);
   expect(await refusals({ units: template('db', 3, 'v2', layer) })).toEqual([]);
   expect(await refusals({ units, force: true })).toEqual([]);
   expect(await refusals({ undo: 1 })).toEqual([]);

@@ -102,7 +102,7 @@ test('a version that fails its check gets no request, and no old process is touc
   const { status, stdout, stderr } = await apply('bad');
   expect({ status, said: stdout + stderr }).toEqual({
     status: 1,
-    said: expect.stringMatching(/as a surge copy, .*500[^]*this is bad/),
+    said: expect.stringMatching(/as a temporary instance, .*500[^]*this is bad/),
   });
   expect(await untilText(processes, /^(?![^]*bad)/)).toBe(before);
   expect(visits.lines).toEqual(['200 v1 secret site']);

@@ -111,7 +111,7 @@ test('the login goes through another server when one is down', async () => {
 
 test('a forgotten machine that returns is not called set up', async () => {
   const { id } = await lab.machine(1);
-  await untilText(() => laptop.sh(`musterctl machine forget --yes ${id}`), /is forgotten\./);
+  await untilText(() => laptop.sh(`musterctl machine forget --yes ${id}`), /is removed\./);
   await lab.boot(1);
   await untilText(() => laptop.sh('ssh m1 systemctl is-active musterd'), /^active/);
   expect(await laptop.try('musterctl setup --yes m2 m1')).toMatchObject({

@@ -244,7 +244,8 @@ RouteAllow=10.0.0.0/8
       await musterctl(from, 'backup /var/lib/muster/own.backup');
       await lab.net('cp', `${lab.stateOf(from)}/own.backup`, `${lab.stateOf(to)}/other.backup`);
       const listed = await musterctl(to, 'restore /var/lib/muster/other.backup --dry-run');
-      expect(listed).toMatch(/Files: [1-9]\d* trees/);
+      // Releases up to 0.6.0 call an upload a tree.
+      expect(listed).toMatch(/Files: [1-9]\d* (?:tree|upload)s/);
     }
     // An encrypted backup is a plain one inside age, so its restore below covers both kinds.
     await musterctl(oldServer, `backup /var/lib/muster/own.age --recipient ${recipient}`);

@@ -245,7 +245,7 @@ test('a sidecar that would stop the surge copy fails the update before the switc
     await pass(30);
     expect([sim.served, versions(), startsOfInstances()]).toEqual([['v1'], ['v1'], starts]);
     expect(JSON.stringify(sim.scene.records.fields('change/web@.service'))).toContain(
-      'its surge copy needs side.service',
+      'its temporary instance needs side.service',
     );
   }));
 

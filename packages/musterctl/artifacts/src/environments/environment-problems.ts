@@ -107,7 +107,7 @@ function asProblems(findings: readonly Finding[]): DirectoryProblem[] {
 function unitFindings(unit: DirectoryUnit, environment: Environment, ports: Ports): Finding[] {
   const { name, production } = environment;
   const wrongName = isNamedAfterPath(unit.name)
-    ? 'an environment cannot rename a mount or swap unit: link this file to /dev/null in a layer'
+    ? 'an environment cannot rename a mount or swap unit: link this file to /dev/null in an overlay'
     : checkUnitName(unit.name);
   if (wrongName !== null) return [[{ path: unit.path, line: null }, wrongName]];
   const options = effectiveOptions(unit);
@@ -142,13 +142,13 @@ function unsupportedLine(
   if (optionKey(option) === 'X-Fleet Proxy')
     return 'a cluster has one proxy for all environments: put this unit into a project of its own';
   if (name === 'ImportCredential' && !shared.has(`credential:${value}`))
-    return `an environment cannot rename this credential: use LoadCredential=, or say --share credential:${value}`;
+    return `an environment cannot rename this secret: use LoadCredential=, or say --share credential:${value}`;
   if (name === 'User' && value.startsWith(prefix) && value.length > maxUserNameLength)
     return `the user ${value} has more than ${maxUserNameLength} characters: shorten its name, or that of the environment`;
   if (!name.startsWith('Exec')) return null;
   const hasFlag = all.some((each) => /--env[\s=]/.test(each.value));
   if (/\bmusterctl\s.*\b(?:sync|apply|deploy)\b/.test(value) && !hasFlag)
-    return `this command would deploy production: add --env ${environment} in a layer, or link the unit to /dev/null there`;
+    return `this command would deploy production: add --env ${environment} in an overlay, or link the unit to /dev/null there`;
   const isNamed = new RegExp(`\\s(?:-p|--project-name)[\\s=]+(?:${prefix}|..MUSTER_PREFIX)`).test(
     value,
   );
@@ -172,7 +172,7 @@ function foreignUnits(option: OptionWithLocation, environment: Environment): str
     .filter((name) => production.names.has(name) || controllingOption.test(key))
     .map((name) => {
       const problem = `${option.name}= acts on ${name}, which is outside of the environment`;
-      return describeMention({ name, problem, remedy: 'replace this file in a layer' });
+      return describeMention({ name, problem, remedy: 'replace this file in an overlay' });
     });
 }
 
@@ -191,7 +191,7 @@ function mentionsInLine(option: OptionWithLocation, environment: Environment, po
       ? mention
       : {
           ...mention,
-          remedy: `in a layer, ${mention.remedy.replace(variable, environment.prefix)}`,
+          remedy: `in an overlay, ${mention.remedy.replace(variable, environment.prefix)}`,
         },
   );
   const hosts = [...environment.production.hosts]
@@ -200,7 +200,7 @@ function mentionsInLine(option: OptionWithLocation, environment: Environment, po
     .map((host) => ({
       name: host,
       problem: `${host} belongs to production`,
-      remedy: "in a layer, write the environment's host",
+      remedy: "in an overlay, write the environment's host",
     }));
   return [...mentions, ...hosts].map(describeMention);
 }
@@ -228,7 +228,7 @@ async function fileFindings(
     const text = entry.type === 'link' ? entry.target : await readCode(entry);
     for (const mention of findProductionMentions(text, environment, ports)) {
       const line = entry.type === 'link' ? null : text.slice(0, mention.index).split('\n').length;
-      const remedy = `${remedyInFile(entry.path, mention.remedy)}, or ship another file in a layer`;
+      const remedy = `${remedyInFile(entry.path, mention.remedy)}, or ship another file in an overlay`;
       findings.push([
         { path: displayPath(top, entry.path), line },
         describeMention({ ...mention, remedy }),

@@ -238,7 +238,7 @@ test('shipped text files and links are checked, but not comments, binaries and l
   });
   expect(problems).toEqual([
     expect.stringContaining('units/app/data: /var/lib/pg belongs to production'),
-    'units/app/env:3: db.muster belongs to production: in a script write ${MUSTER_PREFIX-}db.muster, or ship another file in a layer, or say --share db.muster',
+    'units/app/env:3: db.muster belongs to production: in a script write ${MUSTER_PREFIX-}db.muster, or ship another file in an overlay, or say --share db.muster',
   ]);
 });
 

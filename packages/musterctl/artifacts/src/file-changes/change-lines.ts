@@ -34,7 +34,7 @@ function describe(change: BundleChange, isFull: boolean): string[] {
     return [amount ?? 'new', ...(hasList ? listOf(comparison, true) : [])];
   }
   if (comparison === null) {
-    const bundles = `tree ${before.slice(0, 8)} -> ${after.slice(0, 8)}`;
+    const bundles = `upload ${before.slice(0, 8)} -> ${after.slice(0, 8)}`;
     return [amount === null ? bundles : `${bundles}, with ${amount}`];
   }
   const [first, second] = comparison.files;

@@ -129,7 +129,7 @@ test('there is less detail if the cluster does not give the old bundle, or gives
   const bundles = [{ a: '1\n' }, { a: '2\n' }] as const;
   const refuse = (): Promise<never> => Promise.reject(new Error('403'));
   expect(await lines(...bundles, { bundleManifest: refuse })).toEqual([
-    expect.stringMatching(/^\/opt {2}\(dist\): tree \w{8} -> \w{8}, with 1 file, 2B$/),
+    expect.stringMatching(/^\/opt {2}\(dist\): upload \w{8} -> \w{8}, with 1 file, 2B$/),
   ]);
   const withoutDiff = ['/opt  (dist): 1 changed', '  ~ a  2B'];
   const fail = async function* (): AsyncGenerator<Uint8Array> {

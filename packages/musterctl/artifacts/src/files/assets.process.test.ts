@@ -161,7 +161,7 @@ test('an undo goes ahead if its bundle cannot be built', async () => {
   await deploy('b');
   await current().bundleReplicas.lose(first.digest);
   expect(await run('rollout undo --no-block shop')).toMatchObject(
-    ending(0, 'the assets of the undone version are not kept'),
+    ending(0, 'the assets of the version that was rolled back are not kept'),
   );
   expect((await stored()).text).toBe(first.text);
 });

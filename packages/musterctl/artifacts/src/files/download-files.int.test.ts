@@ -240,7 +240,7 @@ describe('in a repository', () => {
     await run('rollout undo --yes --no-block shop 1');
     // To an earlier version, this file made no difference.
     commit({ 'units/a.env': 'A=1' });
-    expect(await sync()).toMatchObject(printing('the undo stays'));
+    expect(await sync()).toMatchObject(printing('the rollback stays'));
   });
 
   test('no file from outside is sent', async () => {

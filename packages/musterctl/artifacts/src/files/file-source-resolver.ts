@@ -103,7 +103,7 @@ export class FileSourceResolver {
         const isLoaded = source.option === 'LoadCredential';
         const isCredential = isLoaded || source.option === 'EnvironmentFile';
         this.#findings.addBundle({ ...bundle, isCredential });
-        const text = `admins and all machines can read ${source.source}: keep a secret in "musterctl credential"`;
+        const text = `admins and all machines can read ${source.source}: keep a secret in "musterctl secret"`;
         if (isLoaded) this.#findings.warn(option, text);
         for (const [line, problem] of unrunnablePrograms(file, source, bundle))
           this.#findings.warn(line, problem);
@@ -159,7 +159,7 @@ export class FileSourceResolver {
 
     const tool = encryptionToolOf(content);
     if (tool !== null) {
-      const problem = `${bundle.label} is still encrypted with ${tool}: store the decrypted file with "musterctl credential set"`;
+      const problem = `${bundle.label} is still encrypted with ${tool}: store the decrypted file with "musterctl secret set"`;
       const isDeployed = (await this.#reader.storedBundles()).some(
         ({ digest, usedBy }) => digest === bundle.manifest.digest && usedBy.length > 0,
       );
@@ -318,7 +318,7 @@ export class FileSourceResolver {
    */
   async #writtenBundle(digest: Digest, placed: PlacedSource): Promise<LocalBundle | Digest> {
     const { source } = placed.source;
-    const named = `the tree ${digest.slice(0, 8)} that [X-Files] names`;
+    const named = `the upload ${digest.slice(0, 8)} that [X-Files] names`;
     const bundle = await this.#reader.storedBundle(digest, source);
     if (bundle === null && this.#options.connect !== null) {
       throw new FileSourceError(

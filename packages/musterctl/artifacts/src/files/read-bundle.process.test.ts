@@ -104,7 +104,7 @@ describe('secrets', () => {
     ['app.yaml', `key: |\n${key.replace(/^/gm, '  ')}`, 'app.yaml'],
   ])('%s is refused, and both remedies work', async (name, content, rule) => {
     await expect(read({ [name]: content, web: '' })).rejects.toThrow(
-      `../dist/${name} may be a secret: use a credential, or write "${rule}" or "!${rule}" into ../dist/.musterignore`,
+      `../dist/${name} may be a secret: use a secret, or write "${rule}" or "!${rule}" into ../dist/.musterignore`,
     );
     expect(namesIn(await read({ '.musterignore': rule }))).not.toContain(name);
     expect(namesIn(await read({ '.musterignore': `!${rule}` }))).toContain(name);
@@ -169,7 +169,7 @@ describe('secrets', () => {
   ])('the single file %s is allowed by a .musterignore beside it', async (name, content) => {
     writeFiles(at('units/conf'), { [name]: content });
     await expect(readSource(at('units'), `./conf/${name}`)).rejects.toThrow(
-      `./conf/${name} may be a secret: use a credential, or write "!${name}" into ./conf/.musterignore`,
+      `./conf/${name} may be a secret: use a secret, or write "!${name}" into ./conf/.musterignore`,
     );
     writeFiles(at('units/conf'), { '.musterignore': `!${name}` });
     expect((await readSource(at('units'), `./conf/${name}`)).manifest.files).toBe(1);

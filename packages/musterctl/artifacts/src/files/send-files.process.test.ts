@@ -322,7 +322,7 @@ test('the output of cat can be used again, and never hides a changed source', as
     'units/web.service': text,
   });
   expect(await run('submit far/away/copy.service')).toMatchObject(
-    ending(0, `copy.service:5: ../dist does not exist, so the tree ${first.slice(0, 8)} that`),
+    ending(0, `copy.service:5: ../dist does not exist, so the upload ${first.slice(0, 8)} that`),
   );
   expect((await run('cat copy')).out).toBe(text);
   write({ 'dist/web': 'new' });
@@ -330,7 +330,7 @@ test('the output of cat can be used again, and never hides a changed source', as
   expect(await bundlesOf('web')).toEqual([await digestOf('dist')]);
   await current().bundleReplicas.lose(first);
   expect(await run('submit far/away/late.service')).toMatchObject(
-    ending(1, 'the cluster does not have the tree'),
+    ending(1, 'the cluster does not have the upload'),
   );
   write({ 'units/web.service': `${text}[Unit]\nDescription=%Z\n` });
   expect((await run('verify units/web.service')).out).toContain('units/web.service:10: ');

@@ -193,7 +193,7 @@ async function sendBundle(
   let [readBytes, sentBytes] = [0, 0];
   let isSent = false;
   const timer = setInterval(() => {
-    if (isSent) progress.show(`Waiting until the bundle replicas have stored ${label}`);
+    if (isSent) progress.show(`Waiting until the replicas have stored ${label}`);
     else show({ bytes: sentBytes, fraction: readBytes / Math.max(bytes, 1) });
   }, 200);
   try {

@@ -286,7 +286,8 @@ describe('help', () => {
     // Without arguments there is nothing to rewrite.
     const [group = ''] = verb.split(' ');
     const isDefault = verb === 'rebalance run' && line.startsWith(`${group} `);
-    expect(`${line} `.startsWith(`${verb} `) || verb === 'metadata' || isDefault).toBe(true);
+    const typed = verb.replace(/^credential/, 'secret');
+    expect(`${line} `.startsWith(`${typed} `) || verb === 'metadata' || isDefault).toBe(true);
     for (const name of ['musterctl', 'fleetctl'] as const) {
       const dry = await dryProgram(name);
       await dry.parseAsync(normalizeArguments(dry, splitArguments(line), name), { from: 'user' });

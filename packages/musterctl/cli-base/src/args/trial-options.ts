@@ -9,7 +9,7 @@ export interface TrialOptions {
 
 export function addTrialOptions(verb: Command): void {
   verb
-    .option('--trial', 'rehearse the restore in a separate cluster, which writes no backups')
+    .option('--trial', 'test the restore in a separate cluster, which writes no backups')
     .option(
       '--project <name>',
       'with --trial: a project to start (repeatable)',

@@ -10,11 +10,11 @@ export function brakeStatusLines(brake: BrakeBody, absent: readonly AbsentMachin
   const since = brake.since === null ? '' : ` since ${new Date(brake.since).toISOString()}`;
   const reason = brake.reason === null ? '' : `, ${brake.reason}`;
   const machines = absent.map((machine) => `  ${absentLine(machine)}`);
-  if (!brake.isOn) return [`The brake is off${since}${reason}.`, ...machines];
+  if (!brake.isOn) return [`Failover is not paused${since}${reason}.`, ...machines];
   return [
-    `The brake is on${since}${reason}: their units stay where they are.`,
+    `Failover is paused${since}${reason}: their units stay where they are.`,
     ...machines,
-    '  It goes off when enough of them are back. If they are lost, "musterctl brake release" places their units elsewhere.',
+    '  It resumes when enough of them are back. If they are lost, "musterctl brake release" places their units elsewhere.',
   ];
 }
 
@@ -39,7 +39,7 @@ function absentLine({ id, units, isHeldBack, loss }: AbsentMachineBody): string 
 
 function lossText(loss: NonNullable<AbsentMachineBody['loss']>): string {
   const { isForgotten, hasShutDown, origin } = loss;
-  if (isForgotten) return `is to be forgotten by ${origin.by}`;
+  if (isForgotten) return `is to be removed by ${origin.by}`;
   return hasShutDown === true ? 'shut down' : `accepted as lost by ${origin.by}`;
 }
 
@@ -49,7 +49,7 @@ export function lostMachineUnitLines(
   units: readonly Pick<UnitBody, 'name' | 'isGlobal' | 'home'>[],
 ): string[] {
   const named = units.slice(0, maxListedUnits).map(({ name, isGlobal, home }) => {
-    return `  ${name}${isGlobal ? ' (global)' : ''}${home === id ? ' (sticky: its data are on this machine)' : ''}`;
+    return `  ${name}${isGlobal ? ' (global)' : ''}${home === id ? ' (stateful: its data are on this machine)' : ''}`;
   });
   const more = units.length - named.length;
   return [

@@ -116,9 +116,9 @@ test('a brake that is on shows the held-back units and how to release them', () 
   const brake = { isOn: true, reason: '3 of 5 machines are down', since: 1_700_000_000_000 };
   const cluster = { ...quiet, brake, absent: [{ ...absent, isHeldBack: true }] };
   expect(clusterStatusLines(cluster).slice(4)).toEqual([
-    '  The brake is on since 2023-11-14T22:13:20.000Z, 3 of 5 machines are down: their units stay where they are.',
+    '  Failover is paused since 2023-11-14T22:13:20.000Z, 3 of 5 machines are down: their units stay where they are.',
     '    6110674e197d8c96053709198a0ba0b4: 2 units, held back',
-    '    It goes off when enough of them are back. If they are lost, "musterctl brake release" places their units elsewhere.',
+    '    It resumes when enough of them are back. If they are lost, "musterctl brake release" places their units elsewhere.',
   ]);
 });
 

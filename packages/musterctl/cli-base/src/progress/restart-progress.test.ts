@@ -31,7 +31,7 @@ test('a copy counts once, when it has stayed up without a break', () => {
 test.each<[Copy['state'][], string | null]>([
   [
     ['failed', 'stuck'],
-    'w@0: why, so 1 of 2 is not restarted. If the value is wrong, "musterctl credential undo" brings the previous one back. Otherwise repair w@0, and the restarts go on',
+    'w@0: why, so 1 of 2 is not restarted. If the value is wrong, "musterctl secret undo" brings the previous one back. Otherwise repair w@0, and the restarts go on',
   ],
   [
     ['stuck', 'stuck'],
@@ -39,7 +39,7 @@ test.each<[Copy['state'][], string | null]>([
   ],
   [
     ['failed'],
-    'w@0: why. If the value is wrong, "musterctl credential undo" brings the previous one back',
+    'w@0: why. If the value is wrong, "musterctl secret undo" brings the previous one back',
   ],
   [['failed', 'waiting'], null],
   [['skipped'], null],

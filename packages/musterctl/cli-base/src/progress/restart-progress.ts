@@ -57,7 +57,7 @@ function failureOf(copies: readonly (Copy & { readonly label: string })[]): stri
     return `${left}: ${stuck[0]?.reason}. The value is stored, and "musterctl restart" gives it to a unit at once`;
   }
   const cause = `${failed.label}: ${failed.reason}`;
-  const undo = 'If the value is wrong, "musterctl credential undo" brings the previous one back';
+  const undo = 'If the value is wrong, "musterctl secret undo" brings the previous one back';
   if (stuck.length === 0) return `${cause}. ${undo}`;
   return `${cause}, so ${left}. ${undo}. Otherwise repair ${failed.unit}, and the restarts go on`;
 }

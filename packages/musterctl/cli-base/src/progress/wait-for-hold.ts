@@ -23,7 +23,8 @@ export function waitForEndOfRestoreHold(
     ...waiting,
     ask: (known, signal) => client.restoreAfter(known, signal),
     isOver: (answer) => !isRestoreOnHold(answer),
-    timedOut: () => `the hold is not over after ${waiting.timeout} s; "musterctl status" says why`,
-    goesOn: 'the hold ends when the restore is accepted',
+    timedOut: () =>
+      `scheduling is still paused after ${waiting.timeout} s; "musterctl status" says why`,
+    goesOn: 'the pause ends when the restore is accepted',
   });
 }

@@ -28,7 +28,7 @@ export async function awaitCredentialRestarts(waiting: RestartWaitContext): Prom
     ...waiting,
     isOver: ({ copies, rollback }) => {
       if (rollback !== undefined) {
-        const text = `${rollback}, so the previous value is back. "musterctl credential undo --force" tries the new one again. Of values that belong together, set all but the last with --no-restart`;
+        const text = `${rollback}, so the previous value is back. "musterctl secret undo --force" tries the new one again. Of values that belong together, set all but the last with --no-restart`;
         throw new CommandFailedError(escapeControls(text));
       }
       const { lines, waitsFor, failure } = progress.next(copies, performance.now());

@@ -54,9 +54,7 @@ test('it saves a file that only its owner reads, and warns that it is not encryp
   const asked = await serveBytes(bytes);
   expect(await cli().musterctl('backup', 'b')).toEqual({
     status: 0,
-    out: expect.stringMatching(
-      /^Saved cluster m1 to b \(39.*K\): a database of 39.*K, 1 tree of files/,
-    ),
+    out: expect.stringMatching(/^Saved cluster m1 to b \(39.*K\): a database of 39.*K, 1 upload/),
     err: expect.stringContaining(
       'b is not encrypted: whoever reads it can be root on all machines',
     ),

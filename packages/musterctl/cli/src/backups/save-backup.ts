@@ -135,12 +135,13 @@ async function report(
   { path, bytes, isEncrypted }: { path: string; bytes: number; isEncrypted: boolean },
 ): Promise<void> {
   const warn = (line: string): void => terminal.printError(`warning: ${escapeControls(line)}`);
-  const files = `${pluralize(bundles.length, 'tree')} of files`;
+  const files = pluralize(bundles.length, 'upload');
   const contents = `a database of ${formatBytes(snapshotBytes)}${bundles.length === 0 ? '' : `, ${files}`}`;
   const cluster = manifest?.cluster.name ?? '';
   const text = `Saved cluster ${cluster} to ${path} (${formatBytes(bytes)}): ${contents}.`;
   const data = { cluster, path, bytes, isEncrypted, snapshotBytes, trees: bundles.length };
-  await printResult(data, escapeControls(text));
+  const omitted = 'It lacks the data that units write, such as databases: see "musterctl data".';
+  await printResult(data, `${escapeControls(text)}\n${omitted}`);
   if (!isEncrypted) {
     warn(
       `${path} is not encrypted: whoever reads it can be root on all machines. Use --recipient.`,

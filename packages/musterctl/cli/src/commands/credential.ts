@@ -57,7 +57,7 @@ export function defineCredentialVerb(credential: Command, context: CommandContex
     .option('--no-block', 'do not wait for the restarts')
     .option('--allow-empty', 'accept an empty value')
     .option('--force', 'accept a .env that is encrypted, or that systemd would log')
-    .option('--discard-previous', 'do not keep the present value for an undo, as after a leak')
+    .option('--discard-previous', 'do not keep the present value for a rollback, as after a leak')
     .addOption(textFormatOption())
     .action((name: string, file: string | undefined, options: SetOptions) =>
       set(context, options, checkedName(name), file),

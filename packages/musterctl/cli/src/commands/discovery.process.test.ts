@@ -134,7 +134,7 @@ describe('credentials', () => {
     expect((await set('new', '--no-restart')).out).toBe(
       'key is stored. 1 unit gets it at its next start.\n',
     );
-    expect((await cli.musterctl('events')).out).toContain('credential key, without restarts');
+    expect((await cli.musterctl('events')).out).toContain('secret key, without restarts');
     expect((await cli.musterctl('credential', 'list')).out).toMatch(
       /^key +3 .* tester@box +a\.service$/m,
     );
@@ -178,7 +178,7 @@ describe('credentials', () => {
     async (verb) => {
       cli.unitFile('shop/a.service', `${loading}[Service]\nEnvironmentFile=-/run/credstore/more\n`);
       expect((await cli.musterctl(...verb.split(' '), 'shop')).err).toBe(
-        'warning: a.service: key is not set: musterctl credential set key\n',
+        'warning: a.service: key is not set: musterctl secret set key\n',
       );
     },
   );
@@ -188,14 +188,14 @@ describe('credentials', () => {
     [
       { activeState: 'failed', result: 'exit-code' },
       1,
-      '"musterctl credential undo" brings the previous one back',
+      '"musterctl secret undo" brings the previous one back',
     ],
     [
       { activeState: 'activating', subState: 'auto-restart' },
       1,
-      '"musterctl credential undo" brings the previous one back',
+      '"musterctl secret undo" brings the previous one back',
     ],
-    [{ problem: 'b is not set: musterctl credential set b' }, 0, 'not restarted now: b is not set'],
+    [{ problem: 'b is not set: musterctl secret set b' }, 0, 'not restarted now: b is not set'],
   ])('set follows a restart that ends in %j', async (state, status, text) => {
     await cli.musterctl('start', cli.unitFile('a.service', loading));
     const { store, units } = cli.cluster;

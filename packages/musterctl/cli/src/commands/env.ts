@@ -92,7 +92,7 @@ function withChangeOptions(command: Command): Command {
   return withProject(command)
     .option('--no-restart', 'units get the change at their next start')
     .option('--no-block', 'do not wait for the restarts')
-    .option('--discard-previous', 'do not keep the present values for an undo, as after a leak')
+    .option('--discard-previous', 'do not keep the present values for a rollback, as after a leak')
     .addOption(textFormatOption());
 }
 
@@ -210,7 +210,7 @@ function describeChange(
     ...line(
       'Pointing to the local machine',
       local,
-      '"new --with" overrides only DATABASE_URL and REDIS_URL. Change any other address with "musterctl env set".',
+      '"new --with" overrides the variables of its databases, such as DATABASE_URL and DB_HOST. Change any other address with "musterctl env set".',
     ),
   ];
 }

@@ -190,7 +190,7 @@ test('errors if etcd or musterd does not answer', async () => {
   expect(await musterctl('events', '-f')).toEqual({
     status: 3,
     out: '',
-    err: 'error: the store does not answer (an outage was asked for)\n',
+    err: 'error: etcd does not answer (an outage was asked for)\n',
   });
   const nobody = await cli().run('musterctl', ['events', '-f'], {
     MUSTER_ENDPOINT: 'unix:/nope.sock',

@@ -32,7 +32,7 @@ test('files lists the bundles that units use first', async () => {
   }
   store.put(keys.copy(m2, shop), '{}');
   expect((await current().musterctl('files')).out.split('\n')).toEqual([
-    'BUNDLE    SIZE  FILES  REPLICAS  USED BY',
+    'UPLOAD    SIZE  FILES  REPLICAS  USED BY',
     '22222222  31M   214    2 of 2    web@.service:/opt/shop',
     '11111111  31M   214    1 of 2    -',
     '',

@@ -14,7 +14,7 @@ const mostUsers = 3;
 
 export function defineFilesVerb(verb: Command, context: CommandContext): void {
   withListOptions(verb, columns(0, false).wide)
-    .description('list the file bundles that units ship with Files=')
+    .description('list the uploads that units get with Files=')
     .action(async (options: ListOptions) => {
       const { trees, keepers } = await context.connect().bundles();
       const isWhole = options.full === true;
@@ -57,6 +57,6 @@ function columns(allReplicas: number, isFull: boolean): Columns<Row> {
     normal: ['tree', 'size', 'files', 'keepers', 'used-by'],
     wide: ['tree', 'size', 'files', 'keepers', 'machines', 'used-by'],
     nameOf: ({ digest }) => digest,
-    titles: { tree: 'BUNDLE', keepers: 'REPLICAS' },
+    titles: { tree: 'UPLOAD', keepers: 'REPLICAS' },
   };
 }

@@ -58,7 +58,7 @@ export function defineNotifyVerb(notify: Command, context: CommandContext): void
     .action(() => sendTest(context));
   notify
     .command('off')
-    .description('turn notifications off, and forget the URLs')
+    .description('turn notifications off, and remove the URLs')
     .addOption(textFormatOption())
     .action(async () => show(await connect().removeNotify()));
 }

@@ -301,7 +301,7 @@ function absentMachines(isWanted: (machine: AbsentMachineBody) => boolean): Comp
   return async ({ connect }) =>
     (await connect().allMachines()).absent
       .filter(isWanted)
-      .map(({ id, units }) => ({ value: id, about: `absent, ${pluralize(units, 'unit')}` }));
+      .map(({ id, units }) => ({ value: id, about: `down, ${pluralize(units, 'unit')}` }));
 }
 
 function metadataKeys(ending: string): CompletionSource {

@@ -84,7 +84,7 @@ export async function awaitOutcome(
   } catch (failure) {
     if (state.from !== undefined) {
       const back = dataOperationCommand(request, nameOf(state.from));
-      say(`The data are on ${nameOf(to)} now. To take them back: ${back}`);
+      say(`The data are on ${nameOf(to)} now. To move them back: ${back}`);
     }
     throw failure;
   }

@@ -27,7 +27,7 @@ export const namesAndSecretsHelp = {
   },
   env: {
     details:
-      'The variables are kept in the secret PROJECT-env, which the templates of "new" load. "credential undo PROJECT-env" takes the last change back.',
+      'The variables are kept in the secret PROJECT-env, which the units from "new" load. "secret undo PROJECT-env" rolls back the last change.',
     examples: [['env import shop .env', 'gives shop the variables of a file']],
   },
   'env list': { examples: [['env list shop', 'shows the names of the variables']] },
@@ -42,33 +42,33 @@ export const namesAndSecretsHelp = {
   'env unset': { examples: [['env unset shop API_KEY', 'removes one variable']] },
   'env import': {
     details:
-      'If a line cannot be read, nothing is imported. Variables that the unit files or the templates set, such as PORT and NODE_ENV, are left out. The project need not exist yet.',
+      'If a line cannot be read, nothing is imported. Variables that the unit files or the stacks of "new" set, such as PORT and NODE_ENV, are left out. The project need not exist yet.',
     examples: [['env import shop .env', 'adds or changes the variables of the file']],
   },
   credential: {
-    examples: [['credential set db-password', 'asks for a value and stores it']],
+    examples: [['secret set db-password', 'asks for a value and stores it']],
   },
   'credential set': {
     details:
       'A file or a pipe is stored byte for byte, up to 1 MiB. At a terminal it asks for one line, without showing it. Units are restarted one at a time, and the restarts stop if one fails. If a unit with a health check fails first, the previous value comes back. An unchanged value restarts nothing. Ctrl-C ends only the waiting.',
     examples: [
-      ['credential set db-password password.txt', 'stores a file for LoadCredential=db-password'],
-      ['credential set --no-restart shop.env shop.env', 'leaves running units alone'],
-      ['credential set route-tls.shop shop.pem', 'gives the proxy a key with its chain'],
+      ['secret set db-password password.txt', 'stores a file for LoadCredential=db-password'],
+      ['secret set --no-restart shop.env shop.env', 'leaves running units alone'],
+      ['secret set route-tls.shop shop.pem', 'gives the proxy a key with its chain'],
     ],
   },
   'credential undo': {
-    details: 'One previous value is kept, so a second undo brings the newer value back.',
-    examples: [['credential undo db-password', 'takes a wrong value back']],
+    details: 'One previous value is kept, so a second "undo" brings the newer value back.',
+    examples: [['secret undo db-password', 'rolls back a wrong value']],
   },
   'credential discard': {
-    examples: [['credential discard db-password', 'forgets the value before the present one']],
+    examples: [['secret discard db-password', 'removes the value before the present one']],
   },
   'credential list': {
-    examples: [['credential list', 'shows who set each secret, and which units use it']],
+    examples: [['secret list', 'shows who set each secret, and which units use it']],
   },
   'credential remove': {
-    examples: [['credential remove db-password', 'removes it from the cluster']],
+    examples: [['secret remove db-password', 'removes it from the cluster']],
   },
 } as const;
 
@@ -108,7 +108,11 @@ export const authVerbsHelp = {
       ['context staging', 'selects a cluster'],
     ],
   },
-  certificate: { examples: [['certificate list', 'shows who has access']] },
+  certificate: {
+    details:
+      'These certificates give access to the cluster. For the TLS certificates of websites, see "routes".',
+    examples: [['certificate list', 'shows who has access']],
+  },
   'certificate list': { examples: [['certificate list -o json', 'prints them as JSON']] },
   'certificate revoke': {
     details:

@@ -41,7 +41,7 @@ export const setupHelp = {
   },
   leave: {
     details:
-      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine. Before it stops a sticky unit, it asks on a terminal and warns otherwise.',
+      'It needs root. Units that cannot move are stopped. It asks if two servers with a vote would remain, or if this is the last machine. Before it stops a stateful unit, it asks on a terminal and warns otherwise.',
     examples: [['leave', 'drains this machine, and removes its certificates and data']],
   },
   restore: {
@@ -50,7 +50,7 @@ export const setupHelp = {
     examples: [
       ['restore m1.backup --identity key.txt', 'makes this machine the only server'],
       ['restore --dry-run m1.backup', 'checks the file and lists its contents'],
-      ['restore m1.backup --trial --project shop', 'rehearses on a spare machine'],
+      ['restore m1.backup --trial --project shop', 'tests the restore on a spare machine'],
     ],
   },
   recover: {
@@ -105,7 +105,7 @@ export const machineHelp = {
   },
   disk: {
     details:
-      'It lists revisions and caches by project, the data of units, copies that were set aside, images, local backups, the undo of an update, and the journal. --free removes no data, copies, backups or logs. The revisions that it removes are gone on all machines, so "rollout undo" cannot return to them. The running revision, the last working one and the one before them stay. It exits with status 1 if a machine or a part could not be measured.',
+      'It lists revisions and caches by project, the data of units, copies that were set aside, images, local backups, the files for the rollback of an update, and the journal. --free removes no data, copies, backups or logs. The revisions that it removes are gone on all machines, so "rollout undo" cannot return to them. The running revision, the last working one and the one before them stay. It exits with status 1 if a machine or a part could not be measured.',
     examples: [
       ['disk', 'shows what uses the disk of each machine'],
       ['disk node-3 --free', 'makes room there, and says what it has removed'],
@@ -116,7 +116,7 @@ export const machineHelp = {
       'The unit moves as in a drain, even with MaxUnavailable=0. Units that MachineOf= ties to it move too. If it fails on the new machine, it stays on the old one. For a unit with Sticky=yes it asks first, because the data stay behind. It can also be moved while it is unloaded or its machine is unreachable. With --with-data, the cluster copies its StateDirectory= and named volumes with rsync, stops the units, copies and verifies the rest, and starts them on the new machine. If they fail there before they have written anything, they go back. That goes on if musterctl ends. Ctrl-C cancels it until the copy is verified.',
     examples: [
       ['move ledger node-1', 'moves a service to this machine'],
-      ['move --with-data shop-db node-1', 'moves a sticky unit and its data'],
+      ['move --with-data shop-db node-1', 'moves a stateful unit and its data'],
     ],
   },
   data: { examples: [['data', 'lists the units with Backup=, and the age of their backups']] },
@@ -171,7 +171,7 @@ export const machineHelp = {
   'data undo': {
     details:
       'It stops the units, renames their present data, and starts them with the data from before the restore, on the machine that has those. Nothing is deleted. It also ends a restore that has failed halfway.',
-    examples: [['data undo wiki-db', 'takes back a restore of the wrong snapshot']],
+    examples: [['data undo wiki-db', 'undoes a restore of the wrong snapshot']],
   },
   'data use-copy': {
     details:
@@ -198,9 +198,9 @@ export const machineHelp = {
   },
   backup: {
     details:
-      'The file has the keys of the cluster and all secrets, so whoever reads it can be root on all machines. It lacks the data that units write: see "musterctl data". It needs an admin and a server, but no majority. Each server also saves a backup without file bundles after changes, in /var/lib/muster/backups.',
+      'The file has the keys of the cluster and all secrets, so whoever reads it can be root on all machines. It lacks the data that units write, such as databases: see "musterctl data". It needs an admin and a server, but no majority. Each server also saves a backup without uploaded files after changes, in /var/lib/muster/backups.',
     examples: [
-      ['backup shop.backup', 'saves the cluster with its file bundles'],
+      ['backup shop.backup', 'saves the cluster with its uploaded files'],
       ['backup shop.backup --recipient age1…', 'encrypts it for a key of age-keygen'],
     ],
   },
@@ -217,11 +217,11 @@ export const machineHelp = {
   'backup-storage off': { examples: [['backup-storage off', 'deletes no snapshot']] },
   accept: {
     details:
-      'After a restore, scheduling is paused until you accept it. A unit that the backup would stop or restart is kept. Where musterd does not trust its etcd, run this as root on that machine. If it is interrupted, run it again.',
+      'After a restore, scheduling is paused until you accept it. A unit that the backup would stop or restart is left alone, as an unmanaged unit. Where musterd does not trust its etcd, run this as root on that machine. If it is interrupted, run it again.',
     examples: [
       ['accept', 'says what will happen, asks, and resumes scheduling'],
-      ['accept --save kept', 'writes the files of the kept units into kept/'],
-      ['accept --replace api', 'stops the kept api.service, or reverts it to the backup'],
+      ['accept --save kept', 'writes the files of the unmanaged units into kept/'],
+      ['accept --replace api', 'stops the unmanaged api.service, or reverts it to the backup'],
     ],
   },
   notify: { examples: [['notify set --webhook url.txt', 'reports what goes wrong']] },
@@ -251,11 +251,11 @@ export const machineHelp = {
   },
   'updates set': {
     details:
-      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 1h). rollback is packages, on or off (default: off). With packages, a machine takes a failed update back; on also adds a boot entry for a system that fails to boot. release is the codename of the next release of Debian, and upgrades the machines to it; this needs install=all, and a rollback or --force. slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes release, zone or window.',
+      'install is all or security, and lets muster install updates with apt; off ends that. soak is how long the first machine serves with new packages before the others follow (default: 1h). rollback is packages, on or off (default: off). With packages, a machine rolls back a failed update; on also adds a boot entry for a system that fails to boot. release is the codename of the next release of Debian, and upgrades the machines to it; this needs install=all, and a rollback or --force. slots is how many machines may be out at once (default: 1). zone is a metadata key; machines that are out together have the same value. window is [DAYS] HH:MM/LENGTH [TIME-ZONE], by default daily and in UTC. settle is how long a machine has to stay healthy after its reboot (default: 60s). An empty value removes release, zone or window.',
     examples: [
       ['updates set slots=1', 'reboots one machine after the other, at any time'],
       ['updates set install=all soak=12h window=02:00/4h', 'also installs packages, at night'],
-      ['updates set rollback=packages', 'lets machines take a failed update back'],
+      ['updates set rollback=packages', 'lets machines roll back a failed update'],
       ['updates set release=trixie', 'upgrades the machines from Debian 12 to 13, one at a time'],
       ["updates set 'window=Sat 02:00/4h Europe/Berlin'", 'reboots only early on Saturdays'],
       ['updates set workers slots=3 zone=az', 'sets this for machines with update-group=workers'],
@@ -265,7 +265,7 @@ export const machineHelp = {
   'updates resume': { examples: [['updates resume workers', 'resumes this group']] },
   'updates start': {
     details:
-      'The machines download their updates and install them in turn. The first one still has to pass its soak. A rollout that is under way keeps its versions. After a failure, the machine that has failed goes first, unless it has taken the update back.',
+      'The machines download their updates and install them in turn. The first one still has to pass its soak. A rollout that is under way keeps its versions. After a failure, the machine that has failed goes first, unless it has rolled the update back.',
     examples: [['updates start', 'updates the default group now']],
   },
   'updates accept': {
@@ -277,7 +277,7 @@ export const machineHelp = {
   'updates undo': {
     details:
       'This needs rollback=packages or on since before the installation, and works until the soak has ended. The canary is drained, gets its old files back, reboots and serves again. The rollout stays stopped until "updates start", or until one of the packages has a later version.',
-    examples: [['updates undo', 'takes back an update whose harm muster has not noticed']],
+    examples: [['updates undo', 'rolls back an update whose harm muster has not noticed']],
   },
   'updates skip': {
     details:
@@ -295,8 +295,8 @@ export const machineHelp = {
     details:
       'Their units are placed on other machines, and those with Sticky=yes begin without their data, or wait for "data restore" if they have Backup=. A unit that no other machine can take runs nowhere. The settings of these machines are removed too. A present machine is refused. One that comes back later counts as new, and stops the units that it still runs. In a cluster made by setup or init, it has to join again.',
     examples: [
-      ['machine forget 1a2b3c4d', 'shows its units, asks, and forgets it'],
-      ['machine forget --yes 1a2b3c4d 5e6f7a8b', 'forgets two machines without asking'],
+      ['machine forget 1a2b3c4d', 'shows its units, asks, and removes it'],
+      ['machine forget --yes 1a2b3c4d 5e6f7a8b', 'removes two machines without asking'],
     ],
   },
   brake: {
@@ -331,12 +331,12 @@ export const machineHelp = {
   },
   'brake show': {
     details:
-      'The brake goes on when at least three machines are unreachable, and they outnumber the present ones. It goes off when they are back.',
+      'Failover is paused when at least three machines are unreachable, and they outnumber the present ones. It resumes when they are back.',
     examples: [['brake show -o json', 'prints it as JSON']],
   },
   'brake release': {
     details:
-      'If you name machines, the units of the others stay held back. If a machine comes back and vanishes again, the brake applies to it again.',
+      'If you name machines, the units of the others stay held back. If a machine comes back and vanishes again, the pause applies to it again.',
     examples: [
       ['brake release', 'shows the units that are held back, asks, and places them elsewhere'],
       ['brake release --yes 1a2b3c4d', 'accepts the loss of one machine without asking'],
@@ -350,7 +350,7 @@ export const machineHelp = {
   },
   'cluster checklist': {
     details:
-      'The items are a trusted certificate, alerts, off-site backups, OS updates, the firewall, encryption between public addresses, and the backups of sticky units. A missing one changes no exit status and sends no alert.',
+      'The items are a trusted certificate, alerts, off-site backups, OS updates, the firewall, encryption between public addresses, and the backups of stateful units. A missing one changes no exit status and sends no alert.',
     examples: [['cluster checklist', 'prints a command for each missing item']],
   },
   'cluster set': {

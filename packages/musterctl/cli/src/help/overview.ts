@@ -11,9 +11,9 @@ Units:
 Projects, which are directories of unit files:
   new [STACK]        make a project of your units, or for node, php and others
   apply DIRECTORY    deploy a project or Compose file; "plan" previews it
-  rollout [PROJECT]  show the progress of deploys; "rollback" undoes the last
+  rollout [PROJECT]  show the progress of deploys; "rollback" reverts the last
   run UNIT -- CMD    run a command with the files and secrets of a unit
-  env set PROJECT …  set a variable; see also env import and credential set
+  env set PROJECT …  set a variable; see also env import and secret set
 Machines:
   setup HOST…        make a cluster of servers over ssh, or add to it
   list-machines      list the machines; "top" and "disk" show what they use

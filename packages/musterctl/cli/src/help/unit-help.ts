@@ -72,7 +72,7 @@ export const unitChangeHelp = {
     ],
   },
   destroy: {
-    details: `On a terminal it asks first if a pattern matches several units, or a sticky unit is running. ${naming} ${waiting}`,
+    details: `On a terminal it asks first if a pattern matches several units, or a stateful unit is running. ${naming} ${waiting}`,
     examples: [
       ["destroy 'web@*'", 'removes all instances, and the template'],
       ['destroy --block-attempts 5 web@1', 'waits for 10 seconds at most'],
@@ -90,7 +90,7 @@ export const projectHelp = {
       ['new', 'makes a project of the application or the unit files in this folder'],
       ['new node --host shop.example.com', 'writes the units for a Node.js program'],
       ['new node --with postgres --migrate bin/migrate', 'adds a database and its migration'],
-      ['new node --worker bin/jobs --check /up', 'adds a worker, and checks /up'],
+      ['new node --worker bin/jobs --check /up', 'adds a background worker, and checks /up'],
       ["new --cron '0 3 * * * node report.js'", 'adds a nightly job, also to an existing project'],
       ['new --update', 'follows the application, and renews the scripts and Node.js'],
       ['new container --dockerfile docker/Dockerfile', 'lets a machine build that Dockerfile'],
@@ -103,7 +103,7 @@ export const projectHelp = {
     details:
       'It lists new units with their machines, restarts with their reasons, removed units, and changes that were made by hand. It warns of hosts that would lose their route or proxy. Nothing is built or stored. The exit status is 1 if an apply would be refused.',
     examples: [
-      ['plan units production', 'compares a directory and a layer over it with the cluster'],
+      ['plan units production', 'compares a directory and an overlay on it with the cluster'],
       [
         'plan --exit-code --reset units',
         'also exits with status 4 if something was changed by hand',
@@ -125,10 +125,10 @@ export const projectHelp = {
   },
   sync: {
     details:
-      "It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it only says where the cluster differs, and --reset undoes that. An undone commit stays undone. The git host gets one minute to answer and five to send the commit, or the time of --timeout. `new sync` writes a timer that starts it in the cluster.",
+      "It applies one commit and ends. It fetches with this machine's git, asks nothing and does not wait for the rollout. If the unit files are those of the last sync, it only says where the cluster differs, and --reset reverts that. A commit that was rolled back is not deployed again. The git host gets one minute to answer and five to send the commit, or the time of --timeout. To deploy each push, use `new sync`, which writes a timer that runs it in the cluster.",
     examples: [
-      ['sync --prune --path units git@git.example:shop.git', 'makes the cluster follow a push'],
-      ['sync --reset --tag live git@git.example:shop.git', 'also undoes changes by hand'],
+      ['sync --prune --path units git@git.example:shop.git', 'applies the latest commit, once'],
+      ['sync --reset --tag live git@git.example:shop.git', 'also reverts changes by hand'],
     ],
   },
   unfollow: {
@@ -140,7 +140,7 @@ export const projectHelp = {
     examples: [
       ['rollout', 'lists the projects, and how far each one is'],
       ['rollout shop', 'shows the units that the last apply of a project changes'],
-      ['rollout undo shop', 'undoes that apply'],
+      ['rollout undo shop', 'rolls back that apply'],
     ],
   },
   'rollout show': {
@@ -154,7 +154,7 @@ export const projectHelp = {
   },
   'rollout undo': {
     details:
-      'This is a new revision with the unit files of an earlier one. It brings back no data, and a second undo can undo the first. It shows the plan, asks and waits as apply does; without a terminal it needs --yes only if it destroys units.',
+      'This is a new revision with the unit files of an earlier one. It brings back no data, and a second rollback can revert the first. It shows the plan, asks and waits as apply does; without a terminal it needs --yes only if it destroys units.',
     examples: [
       ['rollout undo shop', 'goes back to the last completed revision before the present one'],
       ['rollout undo --prune shop 11', 'goes back to revision 11, and destroys what came later'],
@@ -167,7 +167,7 @@ export const projectHelp = {
   },
   'rollout retry': {
     details:
-      'Use it when the file was not to blame, for example because a database was down. It restarts the failed instances, including a job with Once=yes, but of unhealthy ones only the first. Then the rolling update continues. A name means a project if there is one, and an instance stands for its template. It waits as apply does. For a project that follows git, it also lets the next sync try a failed commit again, or deploy one that an undo holds. It does not wait for that sync.',
+      'Use it when the file was not to blame, for example because a database was down. It restarts the failed instances, including a job with Once=yes, but of unhealthy ones only the first. Then the rolling update continues. A name means a project if there is one, and an instance stands for its template. It waits as apply does. For a project that follows git, it also lets the next sync try a failed commit again, or deploy one that a rollback holds back. It does not wait for that sync.',
     examples: [
       ['rollout retry shop', 'retries the current revision of a project'],
       ['rollout retry web@', 'retries the rolling update of a template'],
@@ -175,7 +175,7 @@ export const projectHelp = {
   },
   'rollout wait': {
     details:
-      "It exits with 0 once the commit is deployed, and with 1 if it is refused, fails, is held by an undo or is not on the followed branch. If a later commit contains it, that one's result counts. It waits 30 minutes, or as long as --timeout says. A reader may use it.",
+      "It exits with 0 once the commit is deployed, and with 1 if it is refused, fails, is held back by a rollback or is not on the followed branch. If a later commit contains it, that one's result counts. It waits 30 minutes, or as long as --timeout says. A reader may use it.",
     examples: [
       ['rollout wait shop', 'after a push: waits for the commit that is checked out'],
       ['rollout wait --timeout 5m shop 3f9a2c1', 'waits for that commit, for five minutes'],
@@ -308,7 +308,7 @@ export const readOnlyVerbsHelp = {
   },
   files: {
     details:
-      'A file bundle is what one source of Files= contains. Its replicas are on the machines that should hold every bundle. In --fields, these two columns are called tree and keepers. A bundle that no unit uses is kept while a revision names it, so that a rollback can bring it back. --full shows whole digests, and all units.',
-    examples: [['files -o wide', 'also says how many machines have each bundle']],
+      'An upload is what one source of Files= contains. Its replicas are on the machines that should hold every upload. In --fields, these two columns are called tree and keepers. An upload that no unit uses is kept while a revision names it, so that a rollback can bring it back. --full shows whole digests, and all units.',
+    examples: [['files -o wide', 'also says how many machines have each upload']],
   },
 } as const;

@@ -27,8 +27,8 @@ export function forgottenJobLines({ jobs = [] }: RestoreStatusBody): string[] {
 export function keptCredentialLines(body: RestoreStatusBody): string[] {
   return (body.credentials ?? []).flatMap(({ name, machines, isInBackup }) => [
     isInBackup
-      ? `The credential ${name} is newer on ${machineList(body, machines)}, and stays so there. Other machines get the old value.`
-      : `The credential ${name} is only on ${machineList(body, machines)}, and stays there. Other machines get no value.`,
+      ? `The secret ${name} is newer on ${machineList(body, machines)}, and stays so there. Other machines get the old value.`
+      : `The secret ${name} is only on ${machineList(body, machines)}, and stays there. Other machines get no value.`,
     ...adviceForKeptCredential({ name, machines, isInBackup }, isRestoreOnHold(body)).map(
       (line) => `  ${line}`,
     ),

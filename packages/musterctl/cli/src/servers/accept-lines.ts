@@ -25,7 +25,7 @@ const otherEffects: Readonly<Record<string, string>> = {
   starts: 'start: only the backup has it',
   'starts-elsewhere': 'start elsewhere',
   waits: 'wait: it can only run there',
-  stops: 'be stopped: that was asked for during the hold',
+  stops: 'be stopped: that was asked for during the pause',
 };
 
 /** Checks whether a copy keeps its pre-restore file after the hold, until --replace releases it. */
@@ -47,14 +47,14 @@ export function keptCopiesTable(
   body: RestoreStatusBody,
   copies: readonly RestorePreviewRow[],
 ): string[] {
-  return tableOf(body, 'KEPT BECAUSE', copies, (copy) => `${reasonOf(copy)}${downNote(copy)}`);
+  return tableOf(body, 'UNMANAGED BECAUSE', copies, (copy) => `${reasonOf(copy)}${downNote(copy)}`);
 }
 
 function effectOf(copy: RestorePreviewRow): string {
   const { outcome, isReleased, mayRunAgain, mayHaveOldData } = copy;
   if (isReleased === true)
     return `${outcome === 'kept-other-text' ? 'be replaced' : 'be stopped'}: ${reasonOf(copy)}`;
-  if (staysKeptAfterHold(copy)) return `be kept: ${reasonOf(copy)}${downNote(copy)}`;
+  if (staysKeptAfterHold(copy)) return `be unmanaged: ${reasonOf(copy)}${downNote(copy)}`;
   const twice = mayRunAgain === true ? '; if this job ran since the backup, it runs twice' : '';
   const old = mayHaveOldData === true ? '; if it has moved since, its data are old' : '';
   return `${otherEffects[outcome] ?? outcome}${twice}${old}`;
@@ -100,13 +100,13 @@ export function resumingWorkNotes(body: RestoreStatusBody): string[] {
   if (rollouts.length > 0) {
     notes.push(
       `The rollout of ${listOf(rollouts)} goes on as in the backup.`,
-      'To take it back first: musterctl rollout undo --prune PROJECT',
+      'To roll it back first: musterctl rollout undo --prune PROJECT',
       'If the project has no earlier revision: musterctl destroy --project PROJECT',
     );
   }
   if (undone.length > 0)
     notes.push(
-      `The rollout of ${listOf(undone)} is taken back: that was asked for during the hold.`,
+      `The rollout of ${listOf(undone)} is rolled back: that was asked for during the pause.`,
     );
   if (rolling.length > 0)
     notes.push(`A rolling change goes on, and restarts ${shortNameList(rolling)}.`);

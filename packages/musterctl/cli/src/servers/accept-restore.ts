@@ -78,7 +78,7 @@ async function carryOut(run: Run, first: RestoreStatusBody): Promise<RestoreStat
   if (isRestoreOnHold(body)) {
     const { revision } = accepted ?? body;
     body = await waitForEndOfRestoreHold(client, { revision, terminal, timeout: options.timeout });
-    say('The hold is over.');
+    say('Scheduling is resumed.');
   }
   body = await revertCredentials(run, body);
   if (released.length > 0) {
@@ -90,8 +90,8 @@ async function carryOut(run: Run, first: RestoreStatusBody): Promise<RestoreStat
   const kept = isRestoreOnHold(first) ? body.copies.filter(staysKeptAfterHold) : body.copies;
   if (kept.length > 0) say(...keptCopiesTable(body, kept), ...keptAdvice);
   else if (isRestoreOnHold(first) || released.length > 0 || first.credentials?.length)
-    say('No unit is kept.');
-  else say('There is nothing to accept, and no unit is kept.');
+    say('No unit is unmanaged.');
+  else say('There is nothing to accept, and no unit is unmanaged.');
   say(...keptCredentialLines(body));
   return body;
 }
@@ -110,7 +110,7 @@ async function revertCredentials(run: Run, body: RestoreStatusBody): Promise<Res
 }
 
 const keptAdvice = [
-  'A kept unit has no failover, and ends with a reboot.',
+  'An unmanaged unit has no failover, and ends with a reboot.',
   '"musterctl apply" of their current project gives them back to the cluster, with their processes.',
   '"musterctl accept --save DIR" writes out their files, which you can then start.',
   '"musterctl accept --replace" lets the backup win.',
@@ -127,7 +127,11 @@ async function askAndAccept(
     const released = chosenCopies(run, body);
     showEffects(run, body, released);
     const machines = missing.length === 1 ? 'Is this machine' : 'Are these machines';
-    await confirm(terminal, options, missing.length === 0 ? 'End the hold?' : `${machines} off?`);
+    await confirm(
+      terminal,
+      options,
+      missing.length === 0 ? 'Resume scheduling?' : `${machines} off?`,
+    );
     const starting = [...new Set(copies.filter(startsAfterAcceptance).map(({ unit }) => unit))];
     try {
       const seen = { restore: restore?.id ?? '', missing, starting };
@@ -188,7 +192,7 @@ function chosenCopies({ options }: Run, body: RestoreStatusBody): readonly Resto
   const { units, missing } = selectUnits(named, candidates);
   if (missing.length > 0)
     throw new CommandFailedError(
-      `${missing.join(', ')}: no such unit is kept, so nothing was changed`,
+      `${missing.join(', ')}: no such unit is unmanaged, so nothing was changed`,
     );
   const names = new Set(units.map(({ name }) => name));
   return kept.filter(({ unit }) => names.has(unit));
@@ -213,7 +217,7 @@ async function saveFiles(
   directory: string,
 ): Promise<readonly SavedUnitFile[]> {
   const { saved, problems } = await saveKeptFiles(client, body, directory);
-  if (saved.length + problems.length === 0) say('No unit is kept.');
+  if (saved.length + problems.length === 0) say('No unit is unmanaged.');
   if (saved.length > 0) {
     const when = isRestoreOnHold(body) ? 'After "musterctl accept", these' : 'These';
     say(`${when} commands give the saved units back to the cluster, with their processes:`);

@@ -27,7 +27,7 @@ beforeEach(async () => {
 });
 
 const table = `UNIT         MACHINE  WILL
-api.service  host-12  be kept: the backup does not know it
+api.service  host-12  be unmanaged: the backup does not know it
 old.service  host-56  start: only the backup has it
 To keep a unit from starting, stop it first: musterctl stop UNIT
 The units of m3 will start elsewhere.
@@ -71,13 +71,16 @@ test('accept names rollout undo, which returns at once, and then shows it', asyn
   });
   expect((await run('rollout undo shop 1')).status).toBe(0);
   const { out } = await run('accept --dry-run');
-  expect(out).toContain('The rollout of shop is taken back');
+  expect(out).toContain('The rollout of shop is rolled back');
   expect(out).not.toContain('bad.service');
 });
 
 test('accept waits for the end of the hold, can be repeated, and lists the kept units', async () => {
   const first = await cli().musterctl('accept', '--yes', '--timeout', '0.5');
-  expect(first).toMatchObject({ status: 1, err: expect.stringContaining('the hold is not over') });
+  expect(first).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('scheduling is still paused'),
+  });
   const [second] = await Promise.all([cli().musterctl('accept', '-o', 'json'), leader()]);
   expect(JSON.parse(second.out)).toMatchObject({
     restore: { hold: 'over' },
@@ -95,7 +98,9 @@ test('accept asks again if a machine has gone since the question', async () => {
   };
   const [{ status, out, err }] = await Promise.all([cli().musterctl('accept', '--yes'), leader()]);
   expect(err).toContain('more machines are missing by now');
-  expect(out).toContain('The units of 5678abcd and m3 will start elsewhere.\nThe hold is over.');
+  expect(out).toContain(
+    'The units of 5678abcd and m3 will start elsewhere.\nScheduling is resumed.',
+  );
   expect(status).toBe(0);
 });
 
@@ -125,14 +130,14 @@ test('a newer credential is named with its remedies, and --replace reverts it al
   cluster.addMachine(m1, null, { recordVersion, notes: { homes: [], runs: [], credentials } });
   await cluster.restore();
   const { out } = await cli().musterctl('accept');
-  expect(out).toContain('The credential key is newer on host-12');
-  expect(out).toContain('/var/lib/muster/credstore/key | musterctl credential set key\n');
+  expect(out).toContain('The secret key is newer on host-12');
+  expect(out).toContain('/var/lib/muster/credstore/key | musterctl secret set key\n');
   expect((await cli().musterctl('accept', '--replace', 'key')).status).toBe(2);
   expect((await cli().musterctl('accept', '--replace', '--yes', 'key')).out).toContain(
     'being restarted',
   );
   await cluster.restore();
-  expect((await cli().musterctl('accept')).out).not.toContain('credential');
+  expect((await cli().musterctl('accept')).out).not.toContain('secret');
   expect(kept.isReleased('api.service', m1)).toBe(false);
 });
 
@@ -140,7 +145,7 @@ test('many units are folded', async () => {
   const names = Array.from({ length: 50 }, (_, i) => `web@${i + 1}.service`);
   for (const name of names) await cli().kept.keep(name, m2, newer);
   const { out } = await cli().musterctl('accept', '--dry-run');
-  expect(out).toMatch(/^web@\{1\.\.50\}\.service +host-56 +be kept/m);
+  expect(out).toMatch(/^web@\{1\.\.50\}\.service +host-56 +be unmanaged/m);
   expect(out.split('\n')).toHaveLength(8);
 });
 
@@ -195,7 +200,7 @@ test('--replace asks, releases the named units, and waits for their machines', a
   const replacing = cli().musterctl('accept', '--yes', '--replace', 'api');
   await until('the release', () => kept.isReleased('api.service', m1));
   await kept.end('api.service', m1);
-  expect((await replacing).out).toMatch(/KEPT BECAUSE\ndb.service [^\n]*\nA kept unit/);
+  expect((await replacing).out).toMatch(/UNMANAGED BECAUSE\ndb.service [^\n]*\nAn unmanaged unit/);
   expect(kept.isReleased('db.service', m1)).toBe(false);
 });
 
@@ -268,7 +273,7 @@ test('a kept unit without a record is shown, and stop names what ends it', async
   ]) {
     expect(await cli().musterctl(...args)).toMatchObject({
       status: 0,
-      out: expect.stringMatching(/api\.service.*kept .*since the restore/s),
+      out: expect.stringMatching(/api\.service.*unmanaged .*since the restore/s),
     });
   }
   for (const verb of ['stop', 'start']) {

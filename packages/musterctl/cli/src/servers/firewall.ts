@@ -14,7 +14,7 @@ import { formatTable } from '@muster/cli-base/output/table';
 const waitMs = 20_000;
 
 const whyEtcdIsOpen =
-  'port 7451 stays open during the hold after a restore, and while a machine has an older muster, even one that is down';
+  'port 7451 stays open during the pause after a restore, and while a machine has an older muster, even one that is down';
 
 /** Changes the firewall, and waits for the machines. @throws {CommandFailedError} if one fails */
 export async function setFirewall(

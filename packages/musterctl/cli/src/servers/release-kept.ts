@@ -55,7 +55,8 @@ export async function finishRelease(
       timeout: options.timeout,
       ask: (known, signal) => client.restoreAfter(known, signal),
       isOver: ({ copies }) => copies.every((copy) => !releasedKeys.has(keyOf(copy))),
-      timedOut: () => `not all machines have given up their kept units after ${options.timeout} s`,
+      timedOut: () =>
+        `not all machines have given up their unmanaged units after ${options.timeout} s`,
       goesOn: 'the released units follow the backup',
     });
     const families = new Set(body.copies.filter(isLeft).map(familyOf));
@@ -64,7 +65,7 @@ export async function finishRelease(
     const names = shortNameList([...new Set(chosen.filter(isLeft).map(({ unit }) => unit))]);
     if (names !== '')
       terminal.printError(
-        `Still kept: ${names}. A repeat reverts the next instance, so first correct a unit that is not up.`,
+        `Still unmanaged: ${names}. A repeat reverts the next instance, so first correct a unit that is not up.`,
       );
     throw error;
   }

@@ -58,9 +58,7 @@ test('a forgotten server says so, and offers no recovery', async () => {
   api.cluster.store.outage(true);
   for (const verb of ['status', 'servers']) {
     const { out, err } = await musterctl(verb);
-    expect(out + err).toMatch(
-      /no longer part of the cluster\n {2}m2 answers that it was forgotten/,
-    );
+    expect(out + err).toMatch(/no longer part of the cluster\n {2}m2 answers that it was removed/);
     expect(out + err).not.toMatch(/recover|majority/);
   }
 });

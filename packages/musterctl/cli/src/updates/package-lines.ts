@@ -28,7 +28,7 @@ export function packageLines(body: OsUpdatesBody, display: Display): string[] {
   return packageRollouts.flatMap((rollout) => {
     const rows = machines.filter(({ group }) => group === rollout.group);
     const notes = [
-      `Packages of the group ${rollout.group}: ${packageSettings(rollout)}, frozen ${ageText(rollout.frozenAt, display.now)} ago`,
+      `Packages of the group ${rollout.group}: ${packageSettings(rollout)}, downloaded ${ageText(rollout.frozenAt, display.now)} ago`,
       ...stageLines(rollout, display),
       ...osReleaseLines(rollout, rows),
       ...rollbackLines(rollout, rows),

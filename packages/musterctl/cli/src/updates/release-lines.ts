@@ -90,7 +90,7 @@ export function osReleaseAdvice(
   if (release == null) {
     if (canary?.release === undefined || canary.failure !== null) return [];
     return [
-      `The canary has begun, and finishes its upgrade. To take that back after its reboot: ${updatesCommand('undo', group)}`,
+      `The canary has begun, and finishes its upgrade. To roll that back after its reboot: ${updatesCommand('undo', group)}`,
     ];
   }
   if (canary?.failure != null)
@@ -101,7 +101,7 @@ export function osReleaseAdvice(
     start = `The first machine then begins at once, unless you run \`${updatesCommand('pause', group)}\`.`;
   if (paused) start = `No machine begins before \`${updatesCommand('resume', group)}\`.`;
   return [
-    `Once the machines have downloaded ${release}, \`musterctl updates\` shows what changes, and whether a sticky unit forbids a rollback.`,
+    `Once the machines have downloaded ${release}, \`musterctl updates\` shows what changes, and whether a stateful unit forbids a rollback.`,
     start,
     `To cancel the upgrade: ${setReleaseCommand(group, '')}`,
   ];

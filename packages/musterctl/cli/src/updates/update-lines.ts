@@ -118,7 +118,7 @@ function groupState(
   const stopped = body.packageRollouts?.find((each) => isOwn(each) && each.stage === 'stopped');
   const stoppedAt = stopped?.canary?.machine;
   const current = machines.filter(({ state }) => state === 'updated').length;
-  const count = `${current} of ${machines.length + absent} current${absent === 0 ? '' : `, ${absent} absent`}`;
+  const count = `${current} of ${machines.length + absent} current${absent === 0 ? '' : `, ${absent} down`}`;
   const unwell = stoppedAt ?? machines.find(({ problem }) => problem !== null)?.machine;
   if (unwell !== undefined)
     return { text: `${count}, stopped at ${nameOf(unwell)}`, colour: 'red' };

@@ -211,7 +211,7 @@ error: nothing was stored
     expect(await musterctl('cat', 'web')).toEqual({
       status: 3,
       out: '',
-      err: 'error: the store does not answer (an outage was asked for)\n',
+      err: 'error: etcd does not answer (an outage was asked for)\n',
     });
   });
 });

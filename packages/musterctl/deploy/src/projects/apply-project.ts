@@ -219,7 +219,9 @@ export async function followRollout(
     const text = failureText(apply, number, end) + (end.result === 'timed-out' ? note : '');
     const stays = rollout?.isAtomic === true ? note : '';
     if (isToUndo)
-      terminal.printError(`Revision ${number} is not undone, because no unit has failed${stays}.`);
+      terminal.printError(
+        `Revision ${number} is not rolled back, because no unit has failed${stays}.`,
+      );
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   }
   progress?.showDestroyed();
@@ -233,10 +235,10 @@ export async function followRollout(
 
 /** Ends the message of an `apply --atomic` that no longer follows its rollout. */
 function undoNote(apply: Following, number: number, rollout: RolloutBody | null): string {
-  const note = '; it is not undone if it fails';
+  const note = '; it is not rolled back if it fails';
   if (number === 1 || rollout?.completed.length === 0) return note;
   if (rollout?.isAtomic ?? apply.plan.supportsAtomic) return '; --atomic stays in effect';
-  return `${note}. To undo it: ${apply.programName} rollout undo ${apply.project}`;
+  return `${note}. To roll it back: ${apply.programName} rollout undo ${apply.project}`;
 }
 
 /** The last state of a revision that musterctl saw before the leader's undo replaced it. */
@@ -285,10 +287,11 @@ async function undoFailedRevision(
     const text = `revision ${number} of ${project} has failed: ${why}. ${outcome}`;
     throw new CommandFailedError(labelAndEscape(text, machineOf));
   };
-  const notDone = (error: unknown) => fail('stuck', `Its undo is not done: ${messageOf(error)}`);
+  const notDone = (error: unknown) =>
+    fail('stuck', `Its rollback is not done: ${messageOf(error)}`);
   if (byLeader === undefined) {
     const { request, plan } = await planUndoOfApply(apply, now).catch((error: unknown) =>
-      fail('stuck', `It is not undone: ${messageOf(error)}`),
+      fail('stuck', `It is not rolled back: ${messageOf(error)}`),
     );
     const undo = { project, request, locator: nullLineMapper };
     await applyProject({ ...apply, terminal }, undo, { ...options, plan: plan.id }).catch(notDone);

@@ -43,9 +43,9 @@ export function nextSyncNotes(projects: ProjectsBody['projects'], change: Change
 /** @param attempt - absent beside an older musterd, which holds no commits */
 function effectOfUndo(project: string, unit: string, attempt: AttemptBody | undefined): string {
   if (attempt === undefined)
-    return `The undo lasts until ${unit} finds a commit that changes the project, even one that is pushed already.`;
+    return `The rollback lasts until ${unit} finds a commit that changes the project, even one that is pushed already.`;
   const commit = attempt.commit.slice(0, 7);
-  return `${unit} will hold ${commit} and all other commits from before this undo. A later commit that changes the project ends the undo, and so does: musterctl rollout retry ${project}`;
+  return `${unit} will hold ${commit} and all other commits from before this rollback. A later commit that changes the project ends the rollback, and so does: musterctl rollout retry ${project}`;
 }
 
 function effectOfSync(follows: FollowStatusBody, { kind }: ChangeByHand): string {
@@ -58,6 +58,6 @@ function effectOfSync(follows: FollowStatusBody, { kind }: ChangeByHand): string
       : 'does not bring these units back, unless a new commit changes them. A difference from git is reported as a problem.';
   }
   return resets
-    ? `undoes what differs from git${hasPrune ? '' : ', except for added units'}.${advice}`
+    ? `reverts what differs from git${hasPrune ? '' : ', except for added units'}.${advice}`
     : 'leaves this change, until a new commit changes the project and replaces it. A difference from git is reported as a problem.';
 }

@@ -225,7 +225,7 @@ function phrasesOf(change: UnitChangeWithPath): string[] {
 function paceText({ unit, atOnce, isGlobal, way }: UnitChangeWithPath): string | null {
   if (atOnce === null) return null;
   const overlap = 'the old copy runs until the new one is up elsewhere';
-  if (way?.order === 'blue-green') return 'blue-green, after a surge copy has taken over';
+  if (way?.order === 'blue-green') return 'blue-green, after a temporary instance has taken over';
   if (way !== undefined)
     return `${way.order === 'in-place' ? 'in place' : overlap}, because ${way.reason}`;
   if (atOnce === 0) return overlap;

@@ -102,7 +102,9 @@ export function printPlan(
   else terminal.printError(text.join('\n'));
   for (const line of planWarningLines(plan)) terminal.printError(line);
   if (plan.undoRefusal !== undefined && plan.hasChanges)
-    terminal.printError(escapeControls(`warning: --atomic may not undo this: ${plan.undoRefusal}`));
+    terminal.printError(
+      escapeControls(`warning: --atomic may not roll this back: ${plan.undoRefusal}`),
+    );
 }
 
 export function printPlanRefusals(terminal: Terminal, { plan, machineOf }: FetchedPlan): void {

@@ -123,7 +123,7 @@ export async function readDeployment(
   // A Compose file could read this process's variables, and have them quoted in an error.
   if (source.origin?.isUntrusted === true)
     throw new CommandFailedError(
-      'a deployer cannot sync a Compose file, because a project with limits has no containers: write unit files, or sync as an admin',
+      'a deployer cannot sync a Compose file, because a sandboxed project has no containers: write unit files, or sync as an admin',
     );
   // Other projects start faster without the YAML library.
   const { readComposeDirectory } = await import('@muster/project-files/read-compose');

@@ -38,7 +38,7 @@ export function withDirectoryArguments(command: Command): Command {
   return withEnvironmentOptions(command)
     .argument(
       '<directory...>',
-      'directories of unit files, or Compose files; later ones are layers over the first',
+      'directories of unit files, or Compose files; later ones are overlays on the first',
     )
     .option('--pull', 'pin each image to the digest that its tag has in the registry now')
     .option('--rebuild', 'build again, although the cluster has a build of these sources')
@@ -50,7 +50,7 @@ export function withPlanOptions(command: Command): Command {
     .option('--prune', 'destroy units of the project that are no longer wanted')
     .option('--most <n>', 'let --prune destroy n units (default: half of all, or 2)', parseCount)
     .option('--adopt', 'take over units that belong to no project, or to another one')
-    .option('--reset', 'also undo what was changed by hand')
+    .option('--reset', 'also revert what was changed by hand')
     .option('--force', 'accept likely mistakes, such as a misspelt option')
     .option('-l, --full', 'show each unit of the plan, and whole values')
     .option('--no-diff', 'show no values of options and no lines of files, as for a public log')

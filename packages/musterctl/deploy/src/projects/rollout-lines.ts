@@ -116,12 +116,12 @@ export function rolloutSummaryLines(rollout: RolloutBody, now: number): string[]
         )
       : []),
     ...attemptLines(rollout.attempt),
-    ...(isAtomic === true ? ['  Atomic: the leader undoes it if a unit fails'] : []),
+    ...(isAtomic === true ? ['  Atomic: the leader rolls it back if a unit fails'] : []),
     ...(undoes
-      ? [labelAndEscape(`  Undoes: revision ${undoes.number}, which has failed: ${undoes.why}`)]
+      ? [labelAndEscape(`  Rolls back: revision ${undoes.number}, which has failed: ${undoes.why}`)]
       : []),
     ...(notUndone && rollout.state !== 'done'
-      ? [labelAndEscape(`  Not undone: ${notUndone}`)]
+      ? [labelAndEscape(`  Not rolled back: ${notUndone}`)]
       : []),
   ];
 }

@@ -34,7 +34,7 @@ test('it says once that the new version serves, and what is left', () => {
   printer.close();
   expect(printed).toEqual([
     'The new version serves all requests after 1.6s.',
-    '  Still waiting for it to stay up for 6s, and for the instances to take over from their surge copies, and for worker.service.',
+    '  Still waiting for it to stay up for 6s, and for the instances to take over from their temporary instances, and for worker.service.',
   ]);
 });
 

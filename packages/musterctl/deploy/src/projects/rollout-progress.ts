@@ -95,7 +95,9 @@ export class RolloutProgressPrinter {
     const waits = [
       `it to stay up for ${formatTimeSpan(serving.watchMs)}`,
       ...(checksErrors ? ['the result of RouteErrorLimit='] : []),
-      ...(serving.hasSurgeCopies ? ['the instances to take over from their surge copies'] : []),
+      ...(serving.hasSurgeCopies
+        ? ['the instances to take over from their temporary instances']
+        : []),
       ...(others.length > 0 ? [shortNameList(others)] : []),
     ];
     const seconds = (elapsedMs / 1000).toFixed(1);

@@ -90,7 +90,7 @@ export function evaluateRouteReadiness(
     ),
   );
   const lockout =
-    locked && `${locked.message}. Correct it: musterctl credential set ${locked.credential} FILE`;
+    locked && `${locked.message}. Correct it: musterctl secret set ${locked.credential} FILE`;
   const empty = routes.filter(({ copies }) => !copies.some(({ getsRequests }) => getsRequests));
   const [awaited] = up.length === 0 ? present : behind;
   const missing = routes.filter(({ certificate }) => certificate?.state === 'missing');

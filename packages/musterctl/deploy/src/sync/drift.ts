@@ -48,6 +48,6 @@ export function driftLines({ cause, units }: Drift): string[] {
   const remedy =
     cause === 'left'
       ? '`sync --reset --prune` destroys these units.'
-      : '`sync --reset` undoes what was changed by hand.';
+      : '`sync --reset` reverts what was changed by hand.';
   return [...lines, remedy];
 }

@@ -100,7 +100,7 @@ test('a variable CI of the project does not make the job pass for a CI runner', 
 
 test('with --token, the unit names a secret', async () => {
   const { out } = await ctl(`new sync ${publicUrl} --token --token-user oauth2`);
-  const secret = /credential set (sync-token-shop-\w+)/.exec(out)?.[1];
+  const secret = /secret set (sync-token-shop-\w+)/.exec(out)?.[1];
   const unit = read('sync/sync-shop.service');
   expect(unit).toContain(`\nLoadCredential=token:${secret}\n`);
   expect(unit).toContain(' --token-file=${CREDENTIALS_DIRECTORY}/token --token-user=oauth2 -- ');

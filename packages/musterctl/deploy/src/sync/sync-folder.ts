@@ -70,9 +70,7 @@ export async function addSyncUnits(
     `Wrote these files of the project ${project}:`,
     ...written.map((path) => `  ${path}`),
     '',
-    ...(token
-      ? [`Store a token that can read the repository: musterctl credential set ${token}`]
-      : []),
+    ...(token ? [`Store a token that can read the repository: musterctl secret set ${token}`] : []),
     `Now run "musterctl apply ${folder}"${key ? ', which prints the key to add to the repository' : ''}.`,
     `If the servers lack git: ${installGitCommand}`,
     ...(options.asDeployer === undefined

@@ -32,11 +32,11 @@ export function withSyncOptions(command: Command): Command {
     )
     .option(
       '--path <directory>',
-      'the directory of the unit files (default: the top); repeat it for layers',
+      'the directory of the unit files (default: the top); repeat it for overlays',
       collectRepeatedOption,
     )
     .option('--token-user <name>', 'the user name of the token (default: x-token-auth)', parseUser)
-    .option('--atomic', 'undo the whole revision if a unit fails');
+    .option('--atomic', 'roll back the whole revision if a unit fails');
 }
 
 /** The name goes into a git refspec, where `:` and `*` are special. */

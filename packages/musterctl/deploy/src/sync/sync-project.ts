@@ -98,7 +98,7 @@ function isSchedulingPausedError(error: unknown): error is ApiError {
 async function syncOnce(context: CommandContext, options: SyncOptions): Promise<void> {
   const client = context.connect();
   const job = await findOwnTimerJob(client);
-  if (job?.isTrial) return context.terminal.printError('A trial restore does not follow git.');
+  if (job?.isTrial) return context.terminal.printError('A test restore does not follow git.');
   const known = await client.projects();
   assertFreshResponse(context);
   const directory = createWorkDirectory();
@@ -411,7 +411,7 @@ async function report(
   if (isQuiet && drift === null) return;
   const noNews = `Nothing new for ${project} in ${commit.slice(0, 7)}`;
   if (drift === null) terminal.print(`${noNews}.`);
-  else if (drift.cause === 'undo') terminal.print(`${noNews}: the undo stays.`);
+  else if (drift.cause === 'undo') terminal.print(`${noNews}: the rollback stays.`);
   else
     terminal.print(
       [`${noNews}, but the cluster differs from it:`, ...driftLines(drift)].join('\n'),
@@ -432,7 +432,7 @@ async function reportHeld(
       ...skippedAfterUndo,
     });
   terminal.print(
-    `Commit ${commit.slice(0, 7)} is held, because it is from before the undo of ${project}. To deploy it: ${programName} rollout retry ${project}`,
+    `Commit ${commit.slice(0, 7)} is held, because it is from before the rollback of ${project}. To deploy it: ${programName} rollout retry ${project}`,
   );
 }
 

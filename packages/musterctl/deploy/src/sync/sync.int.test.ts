@@ -137,7 +137,7 @@ describe('a commit with a handler of OnFailure=', () => {
     for (const cache of ['cold', 'warm'])
       expect([cache, (await sync('--reset', 'repo')).out]).toEqual([
         cache,
-        expect.stringContaining('the undo stays'),
+        expect.stringContaining('the rollback stays'),
       ]);
     expect(revision()).toBe(3);
   });
@@ -151,7 +151,7 @@ test('an apply by hand is named, and --reset undoes it once [nightly]', async ()
   expect((await sync('repo')).out.split('\n')).toEqual([
     `Nothing new for shop in ${git('rev-parse', '--short=7', 'HEAD')}, but the cluster differs from it:`,
     '  a.service: different in revision 2',
-    '`sync --reset` undoes what was changed by hand.',
+    '`sync --reset` reverts what was changed by hand.',
     '',
   ]);
   const uncached = await cli.musterctl('sync', '-o', 'json', '--path', 'units', 'repo');
@@ -183,7 +183,7 @@ test('--reset leaves an undo alone', async () => {
   commit({ 'units/a.service': service(2) });
   await sync('repo');
   await cli.musterctl('rollout', 'undo', '--no-block', 'shop', '1');
-  expect((await sync('--reset', '--prune', 'repo')).out).toContain('the undo stays');
+  expect((await sync('--reset', '--prune', 'repo')).out).toContain('the rollback stays');
   expect(revision()).toBe(3);
 });
 
@@ -197,7 +197,7 @@ test('--reset does not bring an undone commit back after a correction by hand [n
   await sync('repo');
   await cli.musterctl('rollout', 'undo', '--no-block', 'shop', '1');
   await applyByHand(3);
-  expect((await sync('--reset', 'repo')).out).toContain('the undo stays');
+  expect((await sync('--reset', 'repo')).out).toContain('the rollback stays');
   expect(revision()).toBe(4);
   // The undo does not count for a later commit.
   commit({ 'units/a.service': service(4) });
@@ -359,8 +359,8 @@ test('a changed variable is deployed at once, but brings no undone commit back',
   commit(compose(2));
   await syncWith('b');
   await cli.musterctl('rollout', 'undo', '--no-block', 'shop', '2');
-  expect((await syncWith('c')).out).toContain('the undo stays');
-  expect((await syncWith('c', { GIT_TRACE: at('trace') })).out).toContain('the undo stays');
+  expect((await syncWith('c')).out).toContain('the rollback stays');
+  expect((await syncWith('c', { GIT_TRACE: at('trace') })).out).toContain('the rollback stays');
   expect(readFileSync(at('trace'), 'utf8')).not.toContain('pack-objects');
   expect(revision()).toBe(4);
 });

@@ -46,6 +46,6 @@ export function findComposeLayers(
   if (other === undefined) return layers;
   if (!layers.some(({ isFile }) => isFile)) return null;
   throw new UsageError(
-    `${other.folder} is no layer of a Compose project: name a Compose file, or a directory without unit files that has one, a .env or a ${musterYamlFileName}`,
+    `${other.folder} is no overlay of a Compose project: name a Compose file, or a directory without unit files that has one, a .env or a ${musterYamlFileName}`,
   );
 }

@@ -88,7 +88,7 @@ function assertDistinctNames({ name: environment, prefix, production }: Environm
   for (const [name, renamed = ''] of pairs) {
     if (!production.names.has(renamed) && !production.hosts.has(renamed)) continue;
     throw new CommandFailedError(
-      `${name} would become ${renamed}, which the files name too: write names without the prefix, also in a layer, or choose another name for the environment`,
+      `${name} would become ${renamed}, which the files name too: write names without the prefix, also in an overlay, or choose another name for the environment`,
     );
   }
 }

@@ -104,6 +104,6 @@ test('a canary has failed until it has taken its update back', () => {
     judgeMachine({ canary: { ...canary, undos: [{ machine: 'm', stage: 'done' }] } }),
   ).toMatchObject({
     status: 'up',
-    notes: [expect.stringContaining('has taken the update back')],
+    notes: [expect.stringContaining('has rolled the update back')],
   });
 });

@@ -135,7 +135,7 @@ test.each(['host-bb', 'bbbb', 'bbbbbbbb...'])(
     await cluster.enrol('worker', workerId);
     expect(await asRoot(`machine forget --yes ${name}`)).toEqual({
       status: 0,
-      out: `Machine ${workerId} is forgotten.\n`,
+      out: `Machine ${workerId} is removed.\n`,
       err: '',
     });
   },

@@ -20,7 +20,7 @@ export function defineCertificateVerb(
   certificate: Command,
   { terminal, connect, printResult }: CommandContext,
 ): void {
-  certificate.description('list or revoke certificates');
+  certificate.description('list or revoke the logins of people, programs and machines');
   certificate
     .command('list')
     .description('list the people, programs and machines that have certificates')

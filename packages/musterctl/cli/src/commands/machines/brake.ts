@@ -14,10 +14,10 @@ import type { OutputOptions } from '@muster/cli-base/output/print-data';
 type Options = ConfirmOptions & OutputOptions;
 
 export function defineBrakeVerb(brake: Command, context: CommandContext): void {
-  brake.description('show or release the brake, which stops failover when many machines vanish');
+  brake.description('show or end the failover pause, which begins when many machines vanish');
   brake
     .command('show', { isDefault: true })
-    .description('show whether the brake is on, and which units it holds back')
+    .description('show whether failover is paused, and which units are held back')
     .addOption(textFormatOption())
     .action(async () => {
       const body = await context.connect().brake();
@@ -39,7 +39,8 @@ async function release(context: CommandContext, names: string[], options: Option
   const { absent } = await client.brake();
   const held = absent.filter(({ isHeldBack }) => isHeldBack).map(({ id }) => id);
   const machines = names.length === 0 ? held : await findAbsentMachines(client, names);
-  if (machines.length === 0) return context.printResult([], 'The brake holds nothing back.');
+  if (machines.length === 0)
+    return context.printResult([], 'No unit is held back by a failover pause.');
   await printUnitsOfLostMachines(context, machines);
   await confirm(terminal, options, 'Place these units elsewhere?');
   const results = (await client.acceptLosses(machines)).machines;

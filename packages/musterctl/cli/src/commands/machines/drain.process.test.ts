@@ -96,7 +96,7 @@ test('updates counts a machine that is absent', async () => {
   const { store } = cli().cluster;
   await store.connect(m2).txn({ success: [{ type: 'delete', key: `/muster/machine/${m2}` }] });
   expect((await cli().musterctl('updates')).out).toMatch(
-    /1 of 2 current, 1 absent[^]*host-56 +absent/,
+    /1 of 2 current, 1 down[^]*host-56 +absent/,
   );
 });
 

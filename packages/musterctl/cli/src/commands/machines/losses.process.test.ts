@@ -59,12 +59,12 @@ describe('the brake', () => {
   test('reports that it is off', async () => {
     expect(await musterctl('brake')).toEqual({
       status: 0,
-      out: lines('The brake is off.', `  ${m2}: 3 units`),
+      out: lines('Failover is not paused.', `  ${m2}: 3 units`),
       err: '',
     });
     expect(await musterctl('brake', 'release')).toEqual({
       status: 0,
-      out: lines('The brake holds nothing back.'),
+      out: lines('No unit is held back by a failover pause.'),
       err: '',
     });
   });
@@ -73,7 +73,7 @@ describe('the brake', () => {
     await held();
     const { out } = await musterctl('brake');
     expect(out).toContain(
-      'The brake is on since 2023-11-14T22:13:20.000Z, 3 of 5 machines are down: their units',
+      'Failover is paused since 2023-11-14T22:13:20.000Z, 3 of 5 machines are down: their units',
     );
     expect(out).toContain(`  ${m2}: 3 units, held back`);
     expect(JSON.parse((await musterctl('brake', 'show', '-o', 'json')).out)).toMatchObject({
@@ -140,7 +140,7 @@ describe('machine forget', () => {
     ]);
     expect(ended).toEqual({
       status: 0,
-      out: lines(...loss, `Machine ${m2} is forgotten.`),
+      out: lines(...loss, `Machine ${m2} is removed.`),
       err: '',
     });
     expect(await musterctl('machine', 'forget', '--yes', m2)).toEqual({
@@ -151,7 +151,7 @@ describe('machine forget', () => {
   });
 
   test.each([
-    ['one that is there', 'host-12', /is there: only a machine that is absent can be forgotten/],
+    ['one that is there', 'host-12', /is there: only a machine that is down can be removed/],
     ['one that does not exist', '9999', /no machine is "9999"/],
   ])('refuses %s', async (_, machine, message) => {
     const { status, err } = await musterctl('machine', 'forget', '--yes', machine);
@@ -174,7 +174,7 @@ describe('machine forget', () => {
     expect([status, err]).toEqual([
       1,
       lines(
-        `error: machine ${m2} is away after an orderly stop of its musterd: only a machine that is absent can be forgotten`,
+        `error: machine ${m2} is away after an orderly stop of its musterd: only a machine that is down can be removed`,
       ),
     ]);
   });
@@ -184,7 +184,7 @@ describe('machine forget', () => {
     expect([status, err]).toEqual([
       1,
       lines(
-        `error: ${m2} is not forgotten yet: the leader does it as soon as there is one, and nothing that must not run twice can be up there any more`,
+        `error: ${m2} is not removed yet: the leader does it as soon as there is one, and nothing that must not run twice can be up there any more`,
       ),
     ]);
     expect(cli().cluster.loss(m2)).toContain('"isForgotten":true');
@@ -194,12 +194,12 @@ describe('machine forget', () => {
     const shown = (...args: string[]) => cli().onTerminal('musterctl', args, {});
     expect(await shown('status')).toContain('host-56: 3 units');
     const [said] = await Promise.all([shown('machine', 'forget', '-y', m2), forgetWhenAsked()]);
-    expect(said).toMatch(/Machine host-56 has 3 units.*Machine host-56 is forgotten/s);
+    expect(said).toMatch(/Machine host-56 has 3 units.*Machine host-56 is removed/s);
   });
 
   test('asks for confirmation', async () => {
     const said = await cli().onTerminal('musterctl', ['machine', 'forget', '5678'], {}, '\n');
-    expect(said).toContain('Forget it, and place its units elsewhere? [y/N] ');
+    expect(said).toContain('Remove it, and place its units elsewhere? [y/N] ');
     expect(said).toContain('nothing was changed');
     expect(cli().cluster.loss(m2)).toBeNull();
   });

@@ -51,7 +51,7 @@ async function forget(
     const line = `These units have their data there, and will begin empty elsewhere: ${foldInstanceNames(sticky).join(', ')}`;
     printMessage(line);
   }
-  await confirm(terminal, options, 'Forget it, and place its units elsewhere?');
+  await confirm(terminal, options, 'Remove it, and place its units elsewhere?');
   const results: MachineForgottenBody[] = [];
   for (const id of machines) {
     // The cluster no longer knows the name afterwards.
@@ -67,13 +67,13 @@ async function forget(
   const pending = results.filter(({ result }) => result === 'pending');
   if (pending.length > 0) {
     throw new CommandFailedError(
-      `${pending.map(({ machine }) => machine).join(', ')} is not forgotten yet: the leader does it as soon as there is one, and nothing that must not run twice can be up there any more`,
+      `${pending.map(({ machine }) => machine).join(', ')} is not removed yet: the leader does it as soon as there is one, and nothing that must not run twice can be up there any more`,
     );
   }
 }
 
 function refusalText({ id, awaySince }: MachineBody): string {
-  const rule = 'only a machine that is absent can be forgotten';
+  const rule = 'only a machine that is down can be removed';
   return awaySince === null
     ? `machine ${id} is there: ${rule}. If it has just failed, try again when \`musterctl list-machines\` shows it as absent`
     : `machine ${id} is away after an orderly stop of its musterd: ${rule}`;
@@ -82,5 +82,5 @@ function refusalText({ id, awaySince }: MachineBody): string {
 function resultText(machine: string, { result }: MachineForgottenBody): string {
   return result === 'unknown'
     ? `Nothing is known of machine ${machine}.`
-    : `Machine ${machine} is forgotten.`;
+    : `Machine ${machine} is removed.`;
 }

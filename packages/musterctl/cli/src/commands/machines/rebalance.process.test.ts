@@ -101,7 +101,7 @@ test('a failure is reported and gives exit status 1', async () => {
     err: 'error: nothing more is moved: a.service failed on m2\n',
   });
   expect(await musterctl('rebalance', 'stop')).toEqual(
-    ok('The rebalance that had failed is forgotten.\n'),
+    ok('The rebalance that had failed is cleared.\n'),
   );
 });
 
@@ -132,7 +132,7 @@ test('it is refused while a machine is absent', async () => {
   expect(await musterctl('rebalance')).toEqual({
     status: 1,
     out: '',
-    err: 'error: nothing is moved now: machine cccccccc... is absent\n',
+    err: 'error: nothing is moved now: machine cccccccc... is down\n',
   });
 });
 

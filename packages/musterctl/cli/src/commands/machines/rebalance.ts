@@ -39,7 +39,7 @@ export function defineRebalanceVerb(rebalance: Command, context: CommandContext)
 
 const stopped = {
   ending: 'No more moves are begun; those that were begun are ended.',
-  cleared: 'The rebalance that had failed is forgotten.',
+  cleared: 'The rebalance that had failed is cleared.',
   none: 'No rebalance is under way.',
 } as const;
 

@@ -90,7 +90,7 @@ async function findTarget(client: ApiClient, sshTarget: SshTarget): Promise<Mach
   const machine = machines.find((each) => each.id === id);
   if (machine !== undefined) return machine;
   throw new CommandFailedError(
-    `machine ${id} is absent, so muster has no address of it; use ssh itself`,
+    `machine ${id} is down, so muster has no address of it; use ssh itself`,
   );
 }
 

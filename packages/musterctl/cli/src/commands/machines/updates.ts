@@ -39,12 +39,12 @@ const packageActions = {
   abandon: {
     description: 'give up a package update, and wait for newer versions',
     result:
-      'is abandoned. This takes no packages back from the canary. If it is drained, `musterctl uncordon` ends that',
+      'is abandoned. This rolls back no packages on the canary. If it is drained, `musterctl uncordon` ends that',
   },
   undo: {
-    description: 'let the canary take its package update back, and stop the rollout',
+    description: 'let the canary roll back its package update, and stop the rollout',
     result:
-      'is stopped. The canary is drained, takes it back and reboots, which `musterctl updates` shows',
+      'is stopped. The canary is drained, rolls it back and reboots, which `musterctl updates` shows',
   },
 } as const;
 
@@ -130,7 +130,7 @@ async function skip(
   const names = body.installedOn.map(hostnameLookup(all)).join(', ');
   if (names !== '')
     terminal.print(
-      `This does not take it back from ${names}. If it does harm, install the old version there before you continue.`,
+      `This does not roll it back on ${names}. If it does harm, install the old version there before you continue.`,
     );
   const { stage } = all.packageRollouts?.find((each) => each.group === group) ?? {};
   const how = stage === 'stopped' || stage === 'abandoned' ? 'the rollout' : 'without the window';

@@ -8,7 +8,9 @@ import type { ApplyOptions } from '@muster/deploy/projects/project-options';
 export function defineApplyVerb(verb: Command, context: CommandContext): void {
   withApplyOptions(withDirectoryArguments(verb))
     .description('make the cluster run what a directory says')
-    .addOption(new Option('--atomic', 'undo the whole revision if a unit fails').conflicts('block'))
+    .addOption(
+      new Option('--atomic', 'roll back the whole revision if a unit fails').conflicts('block'),
+    )
     .action((directories: string[], options: ApplyOptions) =>
       applyDirectories(context, directories, options),
     );

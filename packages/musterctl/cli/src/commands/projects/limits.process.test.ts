@@ -21,7 +21,7 @@ test('limits are set, listed, named in a plan, and removed after the deployers',
     await run('limits set shop --memory 8GB --cpus 0.5 --units 20 --ports 8000-8099,5432'),
   ).toEqual({
     status: 0,
-    out: 'Project shop is confined. Its names begin with shop-.\n',
+    out: 'Project shop is sandboxed. Its names begin with shop-.\n',
     err: '',
   });
   cluster.placed.addMachine(firstId, '127.0.0.1', {

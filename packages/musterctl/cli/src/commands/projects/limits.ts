@@ -59,7 +59,7 @@ export function defineLimitsVerb(limits: Command, context: CommandContext): void
   const { connect, printResult } = context;
   limits.description('show or set the quotas and other limits of projects');
   withListOptions(limits.command('list', { isDefault: true }), columns.wide)
-    .description('list the projects with limits, and their use of the quota')
+    .description('list the sandboxed projects, and their use of the quota')
     .action(async (options: ListOptions) => {
       const body = await connect().limits();
       const hasDisk = body.limits.some(({ diskBytes }) => diskBytes !== undefined);
@@ -139,7 +139,7 @@ async function set(context: CommandContext, project: string, options: LimitOptio
   const body = await context.connect().setLimits(project, request);
   const text =
     body.limits?.previewHosts === undefined
-      ? `Project ${project} is confined. Its names begin with ${projectNamePrefix(project)}.`
+      ? `Project ${project} is sandboxed. Its names begin with ${projectNamePrefix(project)}.`
       : `The limits of ${project} and its previews are set.`;
   await context.printResult(body, text);
   printLimitsWarnings(context, body);
@@ -172,7 +172,7 @@ function machineWarnings(rows: readonly Row[]): string[] {
   if (names.size === 0) return warnings;
   return [
     ...warnings,
-    `systemd ignores SocketBindDeny= on ${shortList([...names].sort(), 10)}, so a confined program there can take the ports of others`,
+    `systemd ignores SocketBindDeny= on ${shortList([...names].sort(), 10)}, so a sandboxed program there can take the ports of others`,
   ];
 }
 

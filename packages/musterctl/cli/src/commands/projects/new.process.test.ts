@@ -58,7 +58,7 @@ test.each([
 ])('%s can be confined', async (stack) => {
   await run(`new ${stack} --project shop`);
   writeFiles(cli().dir, { 'dist/shop': 'a' });
-  const passed = { status: 0, out: expect.stringContaining('can be confined') };
+  const passed = { status: 0, out: expect.stringContaining('can be sandboxed') };
   expect(await lint('--confined units')).toMatchObject(passed);
 });
 

@@ -70,7 +70,11 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
       'run this shell command once before each new version',
       parseCommand,
     )
-    .option('--worker <command>', 'keep this shell command running; can be repeated', addCommand)
+    .option(
+      '--worker <command>',
+      'keep this shell command running as a background worker; can be repeated',
+      addCommand,
+    )
     .option(
       '--cron <line>',
       "run a job on a schedule, as in '0 3 * * * node report.js'; can be repeated",
@@ -108,7 +112,7 @@ const syncHeading = 'Options for sync:';
 function addSyncOptions(verb: Command): Command {
   return withEnvironmentOptions(withSyncOptions(verb.optionsGroup(syncHeading)))
     .option('--token', 'log in over https with a token, which you store as a secret')
-    .option('--reset', 'let each sync undo what was changed by hand')
+    .option('--reset', 'let each sync revert what was changed by hand')
     .option('-y, --yes', "accept the git host's keys without asking");
 }
 

@@ -56,13 +56,13 @@ test('an apply without changes waits for the rollout of the one before', async (
 test('--atomic needs the wait, and says so if that ends early', async () => {
   expect(await run('apply --yes --atomic --no-block units')).toMatchObject(ending(2, '--no-block'));
   expect(await run('apply --yes --atomic --timeout 1 units')).toMatchObject(
-    ending(1, 'it is not undone if it fails'),
+    ending(1, 'it is not rolled back if it fails'),
   );
 });
 
 test('the plan of --atomic says beforehand that there is nothing to return to', async () => {
   expect(await run('plan --atomic units')).toMatchObject(
-    ending(0, 'warning: --atomic may not undo this: there is no completed revision'),
+    ending(0, 'warning: --atomic may not roll this back: there is no completed revision'),
   );
 });
 
@@ -179,7 +179,8 @@ test('a layer that names an environment never reaches production', async () => {
 
 test('plan and lint refuse a line of an environment that names production', async () => {
   current().unitFile('units/web.service.d/a.conf', '[Service]\nEnvironment=URL=web.muster\n');
-  const line = 'a.conf:2: web.muster belongs to production: in a layer, write staging-web.muster';
+  const line =
+    'a.conf:2: web.muster belongs to production: in an overlay, write staging-web.muster';
   expect(await run('plan --env staging units')).toMatchObject(ending(1, line));
   expect(await run('lint --env staging units')).toMatchObject({
     status: 1,

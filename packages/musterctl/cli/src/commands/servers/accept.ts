@@ -15,10 +15,10 @@ import type { AcceptRestoreOptions } from '../../servers/accept-restore.ts';
 
 export function defineAcceptRestoreVerb(verb: Command, context: CommandContext): void {
   verb
-    .description('resume scheduling after a restore, and list the kept units')
-    .argument('[unit...]', 'with --replace: kept units, patterns or credentials (default: all)')
-    .option('--save <directory>', 'write out the files of the kept units')
-    .option('--replace', 'stop kept units, or revert them to the backup')
+    .description('resume scheduling after a restore, and list the unmanaged units')
+    .argument('[unit...]', 'with --replace: unmanaged units, patterns or secrets (default: all)')
+    .option('--save <directory>', 'write out the files of the unmanaged units')
+    .option('--replace', 'stop unmanaged units, or revert them to the backup')
     .addOption(new Option('--dry-run', 'only say what would happen').conflicts('save'))
     .addOption(yesOption())
     .addOption(textFormatOption())

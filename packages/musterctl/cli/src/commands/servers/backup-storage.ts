@@ -12,7 +12,7 @@ import { ageText, formatLocalDateTime } from '@muster/cli-base/output/time-text'
 const pollMs = 500;
 
 const pauseTexts = {
-  trial: 'a trial writes no backups',
+  trial: 'a test restore writes no backups',
   hold: 'no backup is written before "musterctl accept"',
 };
 
@@ -47,7 +47,7 @@ export function defineBackupStorageVerb(verb: Command, context: CommandContext):
     });
   verb
     .command('off')
-    .description('end the backups to the storage, and forget its keys')
+    .description('end the backups to the storage, and remove its keys')
     .addOption(textFormatOption())
     .action(async () => {
       const { storage } = await connect().backupStorage();

@@ -7,14 +7,14 @@ import { textFormatOption } from '@muster/cli-base/output/print-data';
 export function defineBackupVerb(verb: Command, context: CommandContext): void {
   verb
     .addOption(textFormatOption())
-    .description('save all data of the cluster to one file')
+    .description("save the cluster to one file, without the units' data")
     .argument('<file>', 'the file to write')
     .option(
       '--recipient <key>',
       'encrypt for this public key of age; can be repeated',
       collectRepeatedOption,
     )
-    .option('--without-files', 'leave out the file bundles')
+    .option('--without-files', 'leave out the uploaded files')
     .option('--force', 'replace the file if it exists')
     .action(async (file: string, options: BackupOptions) => {
       // Loaded on demand, because the help loads all verbs and does not need the backup code.

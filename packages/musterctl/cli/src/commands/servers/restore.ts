@@ -61,7 +61,7 @@ function trialOf(options: Options): Pick<RestoreRequest, 'trial'> {
   if (projects === null) return {};
   if (options.force || options.newKeys || options.revoke)
     throw new UsageError(
-      'a trial has its own keys and leaves production alone, so it takes no --force, --new-keys or --revoke',
+      'a test restore has its own keys and leaves production alone, so it takes no --force, --new-keys or --revoke',
     );
   return { trial: { projects } };
 }

@@ -19,7 +19,7 @@ export function defineCatVerb(verb: Command, context: CommandContext): void {
       if (unit === null) throw new CommandFailedError(`Unit ${fullName} not found`);
       const { name, hash, options } = unit;
       if (unit.file === null) {
-        throw new CommandFailedError(`the content of unit ${name} is missing in the store`);
+        throw new CommandFailedError(`the content of unit ${name} is missing in etcd`);
       }
       if (output === 'text') return terminal.write(Buffer.from(unit.file));
       return printData(terminal, output, { name, hash, options });

@@ -24,7 +24,7 @@ test.each(['status', 'cancel'])(
       if (call === 'GET /v1/data-backups') answer.end(JSON.stringify({ backups }));
     };
     expect((await proxy.run(`data ${project}`)).err).toContain(
-      `credential set ${project}-backup.env`,
+      `secret set ${project}-backup.env`,
     );
     expect(await proxy.run('data status --operations -o json')).toMatchObject({ out: '[]\n' });
   },

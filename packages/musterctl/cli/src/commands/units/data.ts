@@ -256,7 +256,7 @@ async function assertHasSecret(connect: CommandContext['connect'], project: stri
   const { credentials } = await connect().credentials();
   if (!credentials.some((each) => each.name === secret))
     throw new CommandFailedError(
-      `the repository is unknown: musterctl backup-storage set FILE, or musterctl credential set ${secret} FILE`,
+      `the repository is unknown: musterctl backup-storage set FILE, or musterctl secret set ${secret} FILE`,
     );
 }
 

@@ -136,12 +136,12 @@ describe('status', () => {
     // The run that has noticed it may have had the answers to its first requests.
     const said = await musterctl('status');
     expect(said).toMatchObject({ status: 3, out: '' });
-    expect(said.err).toMatch(/^Machine 1234abcd: as it stands\nerror: the store is not trusted: /);
+    expect(said.err).toMatch(/^Machine 1234abcd: as it stands\nerror: etcd is not trusted: /);
   });
 
   test('exits with 4 for a unit and with 3 for the cluster if the cluster cannot be reached', async () => {
     cli().cluster.store.outage(true);
-    const err = 'error: the store does not answer (an outage was asked for)\n';
+    const err = 'error: etcd does not answer (an outage was asked for)\n';
     expect(await musterctl('status', 'web')).toEqual({ status: 4, out: '', err });
     await cli().server.close();
     expect((await musterctl('status', 'web')).status).toBe(4);

@@ -34,7 +34,7 @@ export function defineMoveVerb(verb: Command, context: CommandContext): void {
     .description('move a unit to another machine')
     .argument('<unit>', 'name of a unit')
     .argument('<machine>', machineArgHelp)
-    .option('--with-data', "take a sticky unit's StateDirectory= along")
+    .option('--with-data', "take a stateful unit's StateDirectory= along")
     .option('--no-block', 'do not wait for the move')
     .addOption(yesOption())
     .addOption(textFormatOption())

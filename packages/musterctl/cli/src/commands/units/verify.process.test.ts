@@ -205,7 +205,7 @@ test('--confined names the file, the line, the rule and a remedy', async () => {
   cli().unitFile('units/shop-web@.service', `${simple}MemoryMax=64M\nCPUQuota=10%\n`);
   expect((await verify('--confined', 'units')).err).toContain('--confined needs a project');
   expect(await verify('--confined', '--project', 'shop', 'units')).toEqual(
-    ok('1 unit file can be confined\n'),
+    ok('1 unit file can be sandboxed\n'),
   );
   cli().unitFile('units/muster.yaml', 'project: shop\nunits:\n  shop-web@: 3\n');
   cli().unitFile('units/shop-web@.service.d/user.conf', '# Who\n[Service]\nUser=root\n');
@@ -217,13 +217,13 @@ test('--confined names the file, the line, the rule and a remedy', async () => {
       line: 3,
       code: 'confined-sandbox',
       message:
-        'User=root is not allowed in a confined project, whose sandbox sets it: remove it; the project has its own user',
+        'User=root is not allowed in a sandboxed project, whose sandbox sets it: remove it; the project has its own user',
     },
   ]);
 });
 
 test('the example shop can be confined', async () => {
   const ended = await verify('--confined', path.join(__dirname, '../../../../../../units/shop'));
-  expect(ended).toMatchObject({ status: 0, out: expect.stringContaining('can be confined') });
+  expect(ended).toMatchObject({ status: 0, out: expect.stringContaining('can be sandboxed') });
   expect(ended.out).toContain('warning: Strategy=blue-green has no effect');
 });

@@ -73,7 +73,7 @@ export function defineVerifyVerb(
       '<file...>',
       'unit files, directories of them, instances of a template file, or Compose files',
     )
-    .option('--confined', 'also check the rules for a project with limits')
+    .option('--confined', 'also check the rules for a sandboxed project')
     .option('--project <name>', 'that project (default: from muster.yaml)', parseProjectName)
     .addOption(textFormatOption())
     .action(async (args: string[], options: VerifyOptions) => {
@@ -118,7 +118,7 @@ export function defineVerifyVerb(
         throw new CommandFailedError(`problems in ${invalidFiles.size} of ${total}`);
       }
       if (options.confined && project === null) throw missingProject();
-      const verdict = options.confined ? 'can be confined' : 'can be submitted';
+      const verdict = options.confined ? 'can be sandboxed' : 'can be submitted';
       printText(`${total} ${verdict}`);
     });
 }
