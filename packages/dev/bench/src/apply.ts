@@ -1,3 +1,7 @@
+// The files are in a git repository, and no two have the same text. Each time counts from the start
+// of musterctl. The units count as active at the latest start time that a state reports. `apply`
+// returns later than `start`, because it waits until each unit has been up for `MinReadySec=`.
+
 import { spawnSync } from 'node:child_process';
 import type { Cluster } from '@muster/lab/cluster';
 import { UnitRepository } from '@muster/lab/fixtures/unit-repository';

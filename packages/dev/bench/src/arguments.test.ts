@@ -15,6 +15,7 @@ test('the default is the short run on the installed shape', () => {
     parts: ['small', 'many', 'large'],
     against: null,
     nomad: null,
+    isShort: false,
   });
 });
 
@@ -28,6 +29,7 @@ test.each([
   ['--only names --shape installed', 'boots machines of its own'],
   ['--parts small', '--parts needs --only blue-green, files, deploy or nomad'],
   ['--nomad /bin/sh', '--nomad needs --only nomad'],
+  ['--short', '--short needs --only nomad'],
   ['--only nomad --nomad /bin', 'it is no executable file'],
   ['--only nomad --nomad /bin/sh --parts small', 'the parts are idle, start'],
   ['--only deploy --parts small', '--parts small: the parts are names, routes, single'],
@@ -65,6 +67,7 @@ test.each([
   ['--only nomad', null],
   ['--only nomad --nomad /bin/sh', 'nomad'],
   ['--only nomad --nomad /bin/sh --quick', null],
+  ['--only nomad --nomad /bin/sh --short', null],
   ['--only nomad --nomad /bin/sh --parts idle', null],
 ])('a run with "%s" is saved as %s', (line, name) => {
   expect(savedAs(read(line))).toBe(name);

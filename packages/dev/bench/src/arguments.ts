@@ -72,10 +72,12 @@ export interface Arguments {
   readonly against: string | null;
   /** Nomad's executable; null: only muster is measured. */
   readonly nomad: string | null;
+  /** The case nomad takes three samples, and leaves out its slowest deploy. */
+  readonly isShort: boolean;
 }
 
 export const usage = `npm run bench -- [--quick] [--all] [--shape SHAPE] [--only CASE] [--parts LIST] [--against DIR]
-                 [--nomad PATH]
+                 [--nomad PATH] [--short]
 
 How fast muster is and what it costs in a lab, with systemd alone measured in the same run. Needs
 root. Without options, it measures starts, a cluster at rest and failover in at most 10 minutes.
@@ -92,6 +94,8 @@ root. Without options, it measures starts, a cluster at rest and failover in at 
                  Of the case deploy: names, routes, single (a route on one machine).
                  Of the case nomad: ${nomadParts.join(', ')}
   --nomad PATH   Nomad's executable, without which the case nomad measures only muster
+  --short        the case nomad takes three samples instead of five, and leaves out the rolling
+                 update of ten instances
   --against DIR  compares with the build in DIR, which scripts/build-release --deb makes
 
 The table is saved in test-results/bench as latest.md, or as all.md with --all. With --shape own-etcd,
@@ -114,6 +118,7 @@ export function readArguments(args: readonly string[]): Arguments {
       parts: { type: 'string' },
       against: { type: 'string' },
       nomad: { type: 'string' },
+      short: { type: 'boolean', default: false },
     },
   });
   const only = cases.find((name) => name === values.only) ?? null;
@@ -136,7 +141,9 @@ export function readArguments(args: readonly string[]): Arguments {
   if (against !== null) checkComparison(against, only, shape);
   const parts = readParts(values.parts, only, values.quick);
   const nomad = readNomad(values.nomad, only);
-  return { isQuick: values.quick, isAll: values.all, shape, only, parts, against, nomad };
+  const { quick: isQuick, all: isAll, short: isShort } = values;
+  if (isShort && only !== 'nomad') throw new Error('--short needs --only nomad');
+  return { isQuick, isAll, shape, only, parts, against, nomad, isShort };
 }
 
 function readNomad(path: string | undefined, only: string | null): string | null {

@@ -1,3 +1,8 @@
+// Each saved unit has a text of its own, and is not launched. Times are those of the whole command.
+// The baselines are `etcdctl snapshot save` with `gzip -1`, and `gunzip` with `etcdutl snapshot
+// restore`. The latter starts no etcd, whereas `musterctl restore` starts etcd twice, and musterd.
+// The growth of musterd during a backup is measured on a new server.
+
 import { randomBytes } from 'node:crypto';
 import { Cluster } from '@muster/lab/cluster';
 import { untilText } from '@muster/lab/lab';

@@ -1,3 +1,13 @@
+// The part names of the case deploy takes about a quarter of an hour. Its HTTP server needs 3 s to
+// listen, and ends at once on SIGTERM. Each of three machines has a client that sends a request to
+// `web.muster` every 100 ms, on a new connection. It looks the name up only every 5 s, like a Go
+// program, and uses all addresses in turn, like a proxy.
+//
+// A request without the status 200 within 5 s has failed, and is not repeated. Requests count from
+// the start of the command until each client has reached all instances in the right version. The
+// client on a machine that reboots does not count. The baseline is the same deploy without
+// `Check=`.
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { namedPort, openNamedShop } from '@muster/lab/fixtures/named-shop';
 import type { Observation, Shop } from '@muster/lab/fixtures/shop';

@@ -1,3 +1,8 @@
+// Each drained service is a small listener with `Ports=`. A client on each machine looks up the
+// next name every 40 ms. A connection without a response in 5 s has failed, and is not retried. The
+// time includes the 6 s for which the last old instances stay, so that their clients can change
+// over.
+
 import { execFile } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';

@@ -1,3 +1,7 @@
+// One server has 100 isolated projects. A program of the last one connects to its own port on
+// loopback, accepts and closes, which leaves the rules as large a share of the time as they can
+// have. Turns with and without the tables alternate while musterd is stopped.
+
 import { installation } from '@muster/lab/fixtures/fresh-machines';
 import { untilText } from '@muster/lab/lab';
 import type { Lab } from '@muster/lab/lab';

@@ -1,3 +1,12 @@
+// The case lost-server takes about 40 minutes. It loses a server with 20 services ten times in each
+// way, at a random moment between two renewals of its lease. The baseline is the time until etcd
+// has ended the lease, in the slowest round. The case lost-leader cuts the power of the server that
+// leads etcd and muster 30 times.
+//
+// Every other machine runs an ordinary service and one with `OnPartition=stop`. It counts as harmed
+// if one of them or musterd gets another process, if its presence ends, or if it logs an outage of
+// etcd, up to the return of the lost server.
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster } from '@muster/lab/cluster';
 import { runAllCommands } from '@muster/lab/fixtures/all-commands';

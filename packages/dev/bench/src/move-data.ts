@@ -1,3 +1,7 @@
+// The unit has 1 GB in 100 files, and logs the time ten times a second. Its downtime is the longest
+// gap in that log. The baseline copies to an rsync daemon while the unit runs, and then does
+// `stop`, rsync, `move` and `start`. It verifies nothing.
+
 import { Cluster } from '@muster/lab/cluster';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { longLease } from '@muster/lab/lab';

@@ -25,8 +25,9 @@ export function renderLine(row: Row): string {
  * replaces its own files as a whole, so no file has rows of two runs.
  */
 export function savedAs(options: Arguments): string | null {
-  const { isQuick, isAll, only, against, shape, parts, nomad } = options;
-  if (nomad !== null && !isQuick && nomadParts.every((part) => parts.includes(part))) return only;
+  const { isQuick, isAll, only, against, shape, parts, nomad, isShort } = options;
+  const isWhole = !isQuick && !isShort && nomadParts.every((part) => parts.includes(part));
+  if (nomad !== null && isWhole) return only;
   if (isQuick || only !== null || against !== null) return null;
   return `${isAll ? 'all' : 'latest'}${shape === 'installed' ? '' : `-${shape}`}`;
 }

@@ -1,3 +1,14 @@
+// The parts routes and single of the case deploy have the program and the events of deploys.ts. Six
+// clients outside of the machines send GET and POST in turn with HTTPS, through a TCP load
+// balancer. Four keep an HTTP/1.1 connection each, and two share one with HTTP/2. A POST has 50 kB
+// and takes 300 ms. `LAB_SYSTEM=trixie` gives the machines HAProxy 3.0.
+//
+// No request is repeated. One has failed if it gets no 200 within 70 s, or if the instances have
+// seen its id twice. A refused HTTP/2 stream is counted apart only in a reload or a reboot.
+//
+// The case route-outage waits for the renewal of a certificate of two minutes. Then it stops
+// musterd and etcd for 10 minutes, restarts HAProxy, and boots all machines.
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster } from '@muster/lab/cluster';
 import { monotonicMs } from '@muster/lab/fixtures/name-clients';

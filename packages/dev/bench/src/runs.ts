@@ -1,3 +1,6 @@
+// The data passes through `musterctl run … cat`, once in a service and once in a container. The
+// reader stalls for the first 10 s.
+
 import { container, podmanCluster, putFiles } from '@muster/lab/fixtures/podman-cluster';
 import type { Lab } from '@muster/lab/lab';
 import { seconds } from './row.ts';

@@ -1,3 +1,8 @@
+// The case routes puts this system's HAProxy, Traefik and Caddy in front of a Node program that
+// sends 1 kB at once. It gets Traefik from conda-forge, and so needs micromamba. All three log each
+// request to the journal, and have an ECDSA certificate. wrk asks them in turn, and each figure is
+// the median of three turns.
+
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, existsSync, readFileSync } from 'node:fs';
 import { homedir } from 'node:os';

@@ -1,3 +1,14 @@
+// The site is built by Vite, which the first run installs into test-results/bench. Each machine has
+// a proxy, and the clients use plain HTTP through a TCP load balancer.
+//
+// Chromium loads the page again and again without a cache. A load is broken unless its script, its
+// style sheet and a chunk that is imported 300 ms later arrive. A tab from before the command
+// imports another chunk after it. The baseline is a rolling update without `Assets=`.
+//
+// Plain requests begin every 50 ms, and an upload of 25 s begins just before the command. A switch
+// counts from the start of musterctl, or from the crash of an instance, until the last request that
+// did not get the wanted version.
+
 import { execFileSync } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { Cluster } from '@muster/lab/cluster';

@@ -1,3 +1,8 @@
+// The same 20,000 files are deployed from a folder on the computer, which is the baseline, and with
+// `build:`. The build copies them to its cache once, in place of an installation, and then links
+// them as the stacks do. The result is the median time of the whole `apply`, most of which is the
+// rolling update of two instances.
+
 import { execFile, execFileSync } from 'node:child_process';
 import { chmodSync, mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { promisify } from 'node:util';

@@ -1,3 +1,8 @@
+// The CPU time is that of musterctl and musterd together, from the start of the command until the
+// unit runs. The baselines are rsync with compression and fsync for the first transfer, and
+// otherwise `rsync -ac --link-dest`, on the same disk. A proxy on musterd's socket counts the
+// bytes. The part large needs 13 GB of /var/tmp.
+
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { Cluster } from '@muster/lab/cluster';

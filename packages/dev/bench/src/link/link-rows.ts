@@ -1,3 +1,13 @@
+// The link has a round trip of 60 ms, 50 Mbit/s down and 10 up. musterctl runs in a network
+// namespace whose only way out is the lab's relay, so its own downloads count too. The machine
+// reaches the npm registry directly. The relay has no loss and no slow start, so a real link is
+// slower. Too many bytes or round trips fail the run, and too much time is only marked.
+//
+// Bytes are those of both directions, with TLS and without the headers of packets. Round trips are
+// the longest chain in which each side sends after the other's data has arrived, on any connection.
+// Handshakes and heartbeats count, and parallel requests count once. The time apart from the build
+// leaves out the build script, but not the storing of its output.
+
 import type { Lab } from '@muster/lab/lab';
 import { homeLink, noLink } from '@muster/lab/slow-link';
 import { step } from '../progress.ts';

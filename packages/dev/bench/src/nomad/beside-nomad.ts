@@ -12,7 +12,7 @@ import { cutPart, restartPart } from './fault-parts.ts';
 import { Machines } from './machines.ts';
 import { Muster } from './muster.ts';
 import { Nomad } from './nomad.ts';
-import { fullSizes, quickSizes } from './part.ts';
+import { fullSizes, quickSizes, shortSizes } from './part.ts';
 import type { Figure, Part, Sizes } from './part.ts';
 import type { Product } from './product.ts';
 import { renderResults, shown, valuesOf } from './results.ts';
@@ -42,14 +42,15 @@ const makers: Record<PartName, (sizes: Sizes) => Part> = {
 };
 
 const notes = `A cell has the median, and in brackets the least and the most. Nomad's memory depends on its build:
-see [the method](../../docs/internals/beside-nomad.md).`;
+see [the method](../../docs/internals/benchmarks.md#the-comparison-with-nomad).`;
 
 /**
  * Measures muster and then Nomad, if the options name its executable, and reports both.
  * @returns whether all samples could be taken
  */
 export async function besideNomad(lab: Lab, options: Arguments): Promise<boolean> {
-  const sizes = options.isQuick ? quickSizes : fullSizes;
+  const realSizes = options.isShort ? shortSizes : fullSizes;
+  const sizes = options.isQuick ? quickSizes : realSizes;
   const names = nomadParts.filter((name) => options.parts.includes(name));
   const parts = new Map(names.map((name) => [name, makers[name](sizes)]));
   const nomad = options.nomad === null ? null : new Nomad(new Machines(lab), options.nomad);

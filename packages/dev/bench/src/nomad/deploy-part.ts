@@ -27,8 +27,11 @@ function figuresOf({ count, strategy }: Shape, isTuned: boolean): Record<Row, Fi
 }
 
 /** Its one sample has all cases, because they share the proxies and the instances. */
-export function deployPart({ samples }: Sizes): Part {
-  const cases = shapes.map((shape) => ({
+export function deployPart({ samples, mostRolled }: Sizes): Part {
+  const chosen = shapes.filter(
+    ({ count, strategy }) => strategy !== 'rolling' || count <= mostRolled,
+  );
+  const cases = chosen.map((shape) => ({
     shape,
     usual: figuresOf(shape, false),
     tuned: figuresOf(shape, true),

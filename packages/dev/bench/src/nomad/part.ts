@@ -6,15 +6,19 @@ export const fullSizes = {
   starts: 20,
   group: 20,
   many: 300,
+  // A rolling update has at most this many instances.
+  mostRolled: 10,
   settleMs: 40_000,
   // Both products do some work every 10 s, so a span is a multiple of that.
   restMs: 20_000,
 };
+export const shortSizes = { ...fullSizes, samples: 3, mostRolled: 2 };
 export const quickSizes = {
   samples: 1,
   starts: 3,
   group: 4,
   many: 12,
+  mostRolled: 10,
   settleMs: 4000,
   restMs: 4000,
 };

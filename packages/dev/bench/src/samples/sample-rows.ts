@@ -1,3 +1,7 @@
+// musterd's sampler runs in a process of its own, on the cgroups and the etcd of the machine. Each
+// service counts as a project. The case times 30 samples, and then takes 288 without a pause, which
+// fills the history.
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Cluster, sleeper } from '@muster/lab/cluster';

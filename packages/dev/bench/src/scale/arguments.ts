@@ -26,6 +26,28 @@ const caseNames = [
 
 type CaseName = (typeof caseNames)[number];
 
+const caseTexts: Readonly<Record<CaseName, string>> = {
+  pure: 'the scheduler as a function, without etcd and agents',
+  basic: 'launch of all units',
+  latency: 'launch of one more unit, without the time that systemd takes',
+  list: 'musterctl list-units',
+  rest: 'CPU time, memory and writes to etcd while there are no requests',
+  conflicts: 'launch of groups of 10 units that must not share a machine',
+  affinity: 'launch of groups of 5 units that have to share a machine',
+  global: 'launch of 5 units on every machine',
+  churn: '20 launches each second; each unit is destroyed when it is active',
+  unschedulable: 'launch of one more unit while many others find no machine',
+  failing: 'launch of units of which every fifth start fails',
+  failover: 'power cut of a tenth of the machines',
+  busy: 'basic beside two busy loops',
+  paused: 'basic with etcd stopped for 30 s halfway; no unit may start twice',
+  names: 'a changed address reaches all machines; a lookup among 5000 names',
+  services: 'launch with Check=, Route= and Files=, until all machines know all addresses',
+  credential: 'a new secret for 200 and then for 2000 instances of a template',
+  use: 'a round of top; one process answers for all machines',
+  checks: 'writes of checks at rest and while they flap, on virtual time',
+};
+
 /** In these cases, machines fetch something from the server with their certificates. */
 const memberCases: readonly CaseName[] = ['services', 'credential'];
 
@@ -62,7 +84,10 @@ export const usage = `npm run bench:scale -- [--only CASE,…] [--machines N] [-
 
 Measures simulated machines with a real etcd and a real musterd that leads. By default there are
 1000 machines with 20 units each, after runs with a hundredth and a tenth of both. Cases:
-  ${caseNames.join('\n  ')}`;
+${caseNames.map((name) => `  ${name.padEnd(14)} ${caseTexts[name]}`).join('\n')}
+
+conflicts, affinity and failing have a tenth of the units. services and credential have at most 100
+machines. With --quick, --only, --machines or another --shape, the results are not saved.`;
 
 /** @throws {Error} one sentence for the user */
 export function readArguments(args: readonly string[]): Arguments {
