@@ -9,8 +9,11 @@ export interface Layout {
 /** The start of a line that begins a block: its indentation, and the mark of a list item. */
 const blockStart = /^ *(?:[-*] |\d+\. )?/;
 
-/** A word, in which code and the command after a link count as one piece. */
-const unbroken = /(?:`[^`]*`|\(\w+ help [^\s)]+\)|\S)+/g;
+/** A word, in which code counts as one piece. */
+const unbroken = /(?:`[^`]*`|[^ ])+/g;
+
+/** This character keeps the command after a link on one line, until the text is wrapped. */
+const noBreakSpace = '\u00a0';
 
 export function renderMarkdown(markdown: string, layout: Layout): string {
   // Every second part is a code block.
@@ -31,7 +34,8 @@ function renderProse(prose: string, layout: Layout): string[] {
     .split(/\n{2,}/)
     .map((block) => block.replace(/^\n|\n$/g, ''))
     .filter((block) => block !== '')
-    .map((block) => (/^ *\|/.test(block) ? renderTable : renderParagraphs)(block, layout));
+    .map((block) => (/^ *\|/.test(block) ? renderTable : renderParagraphs)(block, layout))
+    .map((block) => block.replaceAll(noBreakSpace, ' '));
 }
 
 /** Renders one paragraph, or the items of a list. */
@@ -74,7 +78,7 @@ function replaceLinks(text: string, { describeLink }: Layout): string {
   return text.replace(codeOrLink, (code, label?: string, target?: string) => {
     if (label === undefined || target === undefined) return code;
     const description = describeLink(target, label);
-    return description === null ? label : `${label} (${description})`;
+    return description === null ? label : `${label} (${description.replaceAll(' ', noBreakSpace)})`;
   });
 }
 
