@@ -19,7 +19,7 @@ const meanings: Readonly<Record<ConfigKey, string>> = {
   'machine.address':
     'The address at which other machines reach this one. By default, musterd uses the address of the default route, and checks it every 30 s.',
   'machine.hosts':
-    'The file to which musterd writes the names for [service discovery](../../guides/service-discovery.md#the-hosts-file). The default is `/etc/hosts`, or `off` with `--user` and `--dev`. Change it if `/etc/hosts` is read-only or managed by another program.',
+    'The file to which musterd writes the names for [service discovery](../networking.md#the-hosts-file). The default is `/etc/hosts`, or `off` with `--user` and `--dev`. Change it if `/etc/hosts` is read-only or managed by another program.',
   'machine.metadata': 'Names and values that units can select with `MachineMetadata=`.',
   'machine.reserve.cpu':
     'The CPUs that are set aside for the system, and that units cannot reserve.',
@@ -51,7 +51,7 @@ const meanings: Readonly<Record<ConfigKey, string>> = {
     'A command that adds to the [built-in detection](../../guides/reboots.md#how-muster-detects-that-a-reboot-is-needed) of needed reboots. It must exit with status 0 if the machine needs a reboot, and with 1 if not.',
   'updates.reboot': 'A command that reboots the machine. By default, musterd asks logind.',
   'backups.enabled':
-    'Whether this server saves [automatic backups](../../guides/backup.md#automatic-backups).',
+    'Whether this server saves [automatic backups](../backups.md#automatic-backups).',
   'backups.recipients': 'The public keys of age for which it encrypts them.',
   'log.level': 'The least severe level that musterd logs.',
   state:

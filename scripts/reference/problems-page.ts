@@ -35,9 +35,9 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'packages-stopped':
     'A [package update has failed](../../guides/os-updates.md#an-update-has-failed) on one machine, and the others wait.',
   'release-upgrade-failed':
-    'An [upgrade to the next release](../../guides/os-updates.md#upgrading-to-the-next-release) was refused, rolled back or abandoned. Setting `release=` again, also to nothing, ends this.',
+    'An [upgrade to the next release](../../guides/os-updates.md#upgrade-to-the-next-release) was refused, rolled back or abandoned. Setting `release=` again, also to nothing, ends this.',
   'rollback-lost':
-    'A machine soaks a package update, and would now [refuse to roll it back](../update-undo.md#refusals), for example because dpkg has run.',
+    'A machine soaks a package update, and would now [refuse to roll it back](../updates.md#refusals), for example because dpkg has run.',
   'updates-overdue':
     'With `install=`, security updates, even held ones, or a rollout have been waiting for 3 days, or 15 with a window that is not daily, plus `soak=`.',
   'updates-no-room':
@@ -54,17 +54,16 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'machine-absent': `A machine that has units or their data is unreachable. \`units\` lists those that wait for it. ${fix('a-machine-is-unreachable')}`,
   'disk-unwritable': `The state or runtime directory of a machine is full or read-only. ${fix('a-disk-is-full')}`,
   'encryption-failing':
-    'A machine cannot set up [the encrypted tunnel](../../guides/encryption.md), or does not reach another machine through it. No traffic falls back to clear text.',
+    'A machine cannot set up [the encrypted tunnel](../../guides/networking.md#encrypt-the-traffic-between-machines), or does not reach another machine through it. No traffic falls back to clear text.',
   'firewall-failing':
-    'A machine cannot load the rules of [the firewall](../../guides/firewall.md), or its musterd is too old. Its units keep running.',
+    'A machine cannot load the rules of [the firewall](../../guides/networking.md#close-the-ports-of-units), or its musterd is too old. Its units keep running.',
   'ufw-drops-proxy':
-    'On an ingress machine, [ufw](../../guides/firewall.md#machines-with-ufw) or [iptables](../../guides/firewall.md#machines-with-iptables-rules) has no rule that admits visitors to port 80 or 443.',
+    'On an ingress machine, [ufw](../../guides/networking.md#machines-with-ufw-or-iptables-rules) or [iptables](../../guides/networking.md#machines-with-ufw-or-iptables-rules) has no rule that admits visitors to port 80 or 443.',
   'ufw-drops-containers':
-    '[ufw](../../guides/firewall.md#machines-with-ufw) or [iptables](../../guides/firewall.md#machines-with-iptables-rules) drops the name lookups or the outgoing connections of running containers.',
+    '[ufw](../../guides/networking.md#machines-with-ufw-or-iptables-rules) or [iptables](../../guides/networking.md#machines-with-ufw-or-iptables-rules) drops the name lookups or the outgoing connections of running containers.',
   'api-unreachable': `A machine keeps its lease, but its API has not answered the leader for 30 s. If no machine answers, the problem names the leader. ${fix('the-api-of-a-machine-does-not-answer')}`,
   'clock-skew': `A machine's clock differs from the leader's by more than a minute. If most clocks do, the problem names the leader. ${fix('certificates-and-clocks')}`,
-  'files-lost':
-    'No reachable machine has the [uploaded files](../../guides/files.md) that some units need.',
+  'files-lost': 'No reachable machine has the [uploaded files](../files.md) that some units need.',
   'files-few-copies':
     'Uploads have too few replicas, because machines that should store them are unreachable or full, or have been fetching them for more than a minute.',
   'proxy-down':
@@ -120,7 +119,7 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'data-backup-damaged':
     'The repository of a unit with `Backup=` is [damaged or has vanished](../../guides/backup.md#verification-and-repair).',
   'data-backup-failed':
-    'A backup or its verification [has failed](../../guides/backup.md#when-a-backup-fails). A job that ends without giving a reason is `unit-failed` or `job-failed`.',
+    'A backup or its verification [has failed](../../guides/backup.md#check-that-the-backups-work). A job that ends without giving a reason is `unit-failed` or `job-failed`.',
   'data-backup-overdue':
     'The timer of a unit with `Backup=` is missing, is stopped or does not fire, or its job has run for more than 6 hours.',
   'data-missing':
@@ -146,7 +145,7 @@ const meanings: Readonly<Record<ClusterProblemCode, string>> = {
   'rollout-stalled':
     'A rollout has made no progress for 15 minutes, for example because a job hangs. The time of `CanarySec=` and `MinReadySec=` does not count. Nothing is stopped automatically.',
   'change-failed':
-    'A [rolling update has failed](../../guides/rolling-updates.md#when-an-update-fails), even if all instances are up again. Within a rollout, the code is `rollout-stuck` instead.',
+    'A [rolling update has failed](../../guides/rolling-updates.md#when-a-deploy-fails), even if all instances are up again. Within a rollout, the code is `rollout-stuck` instead.',
   'rolling-change-stuck': 'A rolling update outside a rollout is stuck for another reason.',
 };
 
