@@ -40,7 +40,8 @@ export function selectTests(
   checkout: Checkout,
 ): Selection {
   const isTool = (file: string) => /^packages\/dev\/(?!e2e\/)/.test(file) && !isTest(file);
-  const isPage = (file: string) => file.startsWith('docs/') && !file.endsWith('/README.md');
+  const isPage = (file: string) =>
+    file === 'README.md' || (file.startsWith('docs/') && !file.endsWith('/README.md'));
   const sources = changed.filter((file) => !isTestCode(file) || isTool(file));
   const touched = new Set(sources.flatMap((file) => featuresOf(file, features)));
   const packages = sources.filter((file) => !file.includes('/e2e/')).flatMap(packagesThatTest);

@@ -116,5 +116,6 @@ describe('a change', () => {
     const test = `${e2e}/manual/getting-started.lab.test.ts`;
     expect(selectedBy('docs/start/getting-started.md')).toContain(test);
     expect(selectedBy('docs/internals/agent.md')).not.toContain(test);
+    expect(selectedBy('README.md')).toContain(`${e2e}/setup/production.lab.test.ts`);
   });
 });

@@ -1,4 +1,6 @@
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
+import { serveNpmRegistry } from '@muster/lab/fixtures/npm-registry';
+import type { NpmRegistry } from '@muster/lab/fixtures/npm-registry';
 import { Outside } from '@muster/lab/fixtures/outside';
 import { Pebble } from '@muster/lab/fixtures/pebble';
 import { untilText } from '@muster/lab/lab';
@@ -6,6 +8,8 @@ import type { Lab, UpOptions } from '@muster/lab/lab';
 import { sh } from '@muster/lab/packages';
 import { StorageServer } from '../data/storage-server.ts';
 import { Laptop } from './laptop.ts';
+
+const sites = ['shop', 'blog', 'hello', 'cart', 'pr7.cart'];
 
 const djangoPackages = [
   'python3-django',
@@ -47,6 +51,10 @@ require('express')()
 `,
 };
 
+const laterHour = `${(new Date().getUTCHours() + 6) % 24}`.padStart(2, '0');
+/** This window for OS updates is closed during a test, so that nothing reboots. */
+export const closedWindow = `${laterHour}:00/4h`;
+
 export const alertReceiver = `require('http').createServer((req, res) => {
   req.on('end', () => res.end()).pipe(process.stdout, { end: false });
 }).listen(9100)`;
@@ -58,6 +66,7 @@ export class Production {
   readonly #outside: Outside;
   readonly #pebble: Pebble;
   #storage: StorageServer | undefined;
+  #registry: NpmRegistry | undefined;
   #alerts: readonly string[] = [];
 
   constructor(lab: Lab, laptop = new Laptop(lab)) {
@@ -78,7 +87,7 @@ export class Production {
     const packages = `nodejs postgresql restic unattended-upgrades ${djangoPackages.join(' ')}`;
     await laptop.boot(machines, system, `${packages} ${morePackages}`, { storage });
     const { address } = await lab.machine(1);
-    const hosts = 'shop.example.org blog.example.org';
+    const hosts = sites.map((site) => `${site}.example.org`).join(' ');
     copyFileSync(await this.#pebble.start({ lab }, hosts, 90 * 86_400, address), `${home}/ca.pem`);
     copyFileSync(this.#pebble.serverRoot, `${home}/acme.pem`);
     this.#storage = await StorageServer.start(lab, 's3');
@@ -89,20 +98,36 @@ export class Production {
     for (const [name, text] of Object.entries(expressFiles))
       writeFileSync(`${home}/shop/${name}`, text);
     await sh(
-      'npm install --ignore-scripts --no-audit --no-update-notifier; chown -R 65534:65534 .',
+      `npm install --ignore-scripts --no-audit --no-update-notifier --omit-lockfile-registry-resolved
+      chown -R 65534:65534 .`,
       `${home}/shop`,
     );
   }
 
-  /** Returns the first command. Its window is closed during the test, so that nothing reboots. */
-  setupCommand(hosts: string): string {
-    const hour = `${(new Date().getUTCHours() + 6) % 24}`.padStart(2, '0');
-    return `musterctl setup --yes ${hosts} --install nodejs,postgresql \
-      --certificates ${this.#pebble.directory} --acme-root ~/acme.pem \
-      --backup ~/restic.env --webhook ~/webhook.txt --updates ${hour}:00/4h`;
+  /** Gives the laptop and the machines the npm registry, which builds need. */
+  async openRegistry(): Promise<NpmRegistry> {
+    const registry = await serveNpmRegistry(this.#lab);
+    this.#registry = registry;
+    for (const { machine } of (await this.#lab.status()).machines) await registry.openTo(machine);
+    await sh(
+      `cp ${registry.curlHome}/cert.pem .; sed "s,${registry.curlHome},$PWD," ${registry.curlHome}/.curlrc >.curlrc`,
+      `${this.laptop.directory}/home`,
+    );
+    return registry;
   }
 
-  /** Runs the other three commands, and waits for the migrated table behind pebble's certificate. */
+  /** The options of `setup` that choose pebble as the CA. */
+  get certificateOptions(): string {
+    return `--certificates ${this.#pebble.directory} --acme-root ~/acme.pem`;
+  }
+
+  setupCommand(hosts: string): string {
+    return `musterctl setup --yes ${hosts} --install nodejs,postgresql \
+      ${this.certificateOptions} \
+      --backup ~/restic.env --webhook ~/webhook.txt --updates ${closedWindow}`;
+  }
+
+  /** Deploys the shop without a build, and waits for the migrated table behind pebble's certificate. */
   async deployExpress(): Promise<string> {
     const said = await this.laptop.sh(`cd shop
       musterctl new node --no-build --host shop.example.org --with postgres --migrate 'node migrate.js'
@@ -156,7 +181,7 @@ export class Production {
   }
 
   async close(): Promise<void> {
-    await Promise.all([this.#storage?.close(), this.#outside.close()]);
+    await Promise.all([this.#storage?.close(), this.#registry?.close(), this.#outside.close()]);
     await this.#lab.down();
     this.laptop.remove();
   }
