@@ -1,4 +1,4 @@
-// lab: 750 s
+// lab: 900 s
 // needs: root:podman sshd curl pebble rclone git release:8d2aef9dd
 // suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
@@ -30,17 +30,33 @@ const release = `${laptop.directory}/old`;
 const originOf = (project: string): string => `${laptop.directory}/home/${project}.git`;
 const applications = [sqliteService, composeProject];
 const order = '[{"item":"book"}]';
+const syncs = ['sync.service', 'sync-notes.service', 'sync-cart.service'];
+
+/** Only its build makes the page. */
+const cartFiles = {
+  'package.json': '{ "scripts": { "build": "echo built >page", "start": "node web.js" } }',
+  'web.js': `require('http').createServer((_, res) => res.end(require('fs').readFileSync('page')))
+  .listen(process.env.PORT);`,
+};
 
 const onAll = (command: string) => Promise.all([1, 2, 3].map((each) => lab.sh(each, command)));
 const builds = () => Promise.all([1, 2, 3].map((each) => runningBuild(lab, each)));
 const addresses = async () => (await lab.status()).machines.map(({ address }) => address);
 const withRelease = (command: string) => laptop.sh(`PATH=${release}:$PATH; ${command}`);
 const versions = () => laptop.sh('musterctl list-machines --no-legend --fields=version | uniq');
+const revisions = () =>
+  laptop.sh(`for project in shop notes cart pr7-cart
+    do musterctl status $project | grep -o "^Project $project, revision [0-9]*"; done`);
+const buildsOfSyncs = async () =>
+  (await onAll('journalctl -qo cat -u sync-cart.service')).join('\n').match(/Building cart/g);
 
-/** Requests all three applications at the address in its argument, and prints each response or error. */
+/** Requests all applications at the address in its argument, and prints each response or error. */
 const visitor = `while sleep 0.2; do
   curl -qsS --noproxy '*' -m 30 -w '\\n' --cacert ${laptop.directory}/home/ca.pem \
     --connect-to "::$0:" https://shop.example.org/orders 2>&1
+  for name in cart pr7.cart; do
+    curl -qsSk --noproxy '*' -m 30 --connect-to "::$0:" "https://$name.example.org/" 2>&1
+  done
   for name in notes wiki; do curl -qsS --noproxy '*' -m 30 -H "Host: $name.test" "http://$0/rows" 2>&1; done
 done`;
 
@@ -75,13 +91,14 @@ afterAll(() => production.close());
 test('0.6.0 runs with the firewall, encryption, a database, backups and a sync timer', async () => {
   await production.boot(3, 'git wireguard-tools wireguard-go', { system: 'podman', storage: true });
   await serveImages(lab);
+  await production.openRegistry();
   const build = await buildOf('8d2aef9dd', '--deb');
   await sh(`install -D ${build}/musterctl.cjs ${release}/musterctl; cp ${build}/muster.deb ${release}
     git archive 8d2aef9dd units/sync | tar -xC ${release}; chmod -R a+rX ${release}`);
   await withRelease(
     `${production.setupCommand('m1 m2 m3')} --install git --encryption --package ${release}/muster.deb`,
   );
-  for (const project of ['shop', 'notes'])
+  for (const project of ['shop', 'notes', 'cart'])
     await onAll(`git config --system --add safe.directory ${originOf(project)}`);
   await withRelease(`git init -q --bare -b main ${originOf('shop')}; cd shop; git init -qb main
     musterctl new node --no-build --host shop.example.org --with postgres --migrate 'node migrate.js'
@@ -113,13 +130,31 @@ test('0.6.0 also runs a Compose project, and a project with a disk image that fo
   expect((await onAll('findmnt /var/lib/notes || true')).join()).toContain('/dev/loop');
 });
 
-test('setup upgrades it without a failed request or a restarted unit', async () => {
+test('0.6.0 also builds a project that follows git, and a preview of it', async () => {
+  for (const [file, text] of Object.entries(cartFiles))
+    await writeOnLaptop(laptop, `cart/${file}`, text);
+  await withRelease(`git init -q --bare -b main ${originOf('cart')}; cd cart; git init -qb main
+    musterctl new node --project cart --host cart.example.org
+    ${push('cart')}
+    musterctl new sync --yes file://${originOf('cart')} --path units; musterctl apply --yes sync`);
+  await untilText(() => withRelease('musterctl status'), /cart follows branch main/, 300_000);
+  await untilText(() => withRelease('musterctl status cart'), /State: done/, 300_000);
+  await withRelease(`cd cart
+    musterctl preview enable cart --memory 16G --cpus 8 --units 40 --ports 9100-9199
+    musterctl --as-deployer previews-cart apply --yes --timeout 10m --env pr7 units`);
+  for (const name of ['cart', 'pr7.cart'])
+    await untilText(() => production.request(`${name}.example.org/`), 'built');
+  expect(await buildsOfSyncs()).toHaveLength(1);
+});
+
+test('setup upgrades it without a failed request or a restarted unit, and the syncs change nothing', async () => {
   const invocations = () =>
     onAll(
-      "systemctl show -P InvocationID proxy shop-db 'shop-web@*' shop-migrate notes wiki-web | sort",
+      "systemctl show -P InvocationID proxy shop-db 'shop-web@*' shop-migrate notes wiki-web '*cart-web@*' | sort",
     );
   const before = await invocations();
-  expect(before.join().match(/\w+/g)?.length).toBeGreaterThanOrEqual(8);
+  expect(before.join().match(/\w+/g)?.length).toBeGreaterThanOrEqual(12);
+  const revisionsBefore = await revisions();
   const [oldBuild] = await builds();
   const visitors = (await addresses()).map((address) =>
     outside.start(['sh', '-c', visitor, address]),
@@ -135,8 +170,11 @@ test('setup upgrades it without a failed request or a restarted unit', async () 
     '[Service]\nExecStart=sleep infinity\n[X-Fleet]\nGlobal=true',
   );
   await laptop.sh('musterctl apply --yes --project probe probe');
-  await Promise.all(['sync.service', 'sync-notes.service'].map(untilSynced));
-  await laptop.sh('cd shop; musterctl plan --exit-code units');
+  await Promise.all(syncs.map(untilSynced));
+  expect(await revisions()).toBe(revisionsBefore);
+  expect(await buildsOfSyncs()).toHaveLength(1);
+  for (const name of ['shop', 'cart'])
+    await laptop.sh(`cd ${name}; musterctl plan --exit-code units`);
   for (const { name } of applications) await laptop.sh(`musterctl plan --exit-code ${name}`);
   const status = () => laptop.sh('musterctl status --exit-code; echo well').catch(String);
   expect(await untilText(status, /\nwell$/, 300_000)).toContain('Data of');
@@ -144,7 +182,7 @@ test('setup upgrades it without a failed request or a restarted unit', async () 
   expect(await invocations()).toEqual(before);
   for (const { child } of visitors) child.kill();
   const responses = visitors.flatMap(({ lines }) => lines);
-  const failed = responses.filter((response) => response !== order && response !== 'one');
+  const failed = responses.filter((response) => ![order, 'one', 'built'].includes(response));
   process.stderr.write(`upgrade of 0.6.0: ${responses.length} requests, ${failed.length} failed\n`);
   expect(failed).toEqual([]);
   for (const { lines } of visitors) expect(lines.length).toBeGreaterThan(10);
@@ -159,6 +197,13 @@ test('the old timer deploys the next push, and the snapshots of 0.6.0 are listed
   await laptop.sh(`cd shop; sed -i "s/process.env.NODE_ENV/'pushed'/" app.js; ${push('shop')}`);
   await untilText(() => production.request('shop.example.org/'), /pushed/, 300_000);
   expect(await laptop.sh('musterctl data list shop-db --no-legend')).toMatch(/^\w{8} .* this/);
+});
+
+test('the next push of the project with a build is built and deployed', async () => {
+  await laptop.sh(`cd cart; sed -i s/built/rebuilt/ package.json; ${push('cart')}`);
+  await untilText(() => production.request('cart.example.org/'), 'rebuilt', 300_000);
+  expect(await buildsOfSyncs()).toHaveLength(2);
+  expect(await production.request('pr7.cart.example.org/')).toBe('built');
 });
 
 test('the new version restores the snapshots of 0.6.0', async () => {
