@@ -16,9 +16,11 @@ function openMachine() {
     files,
     pins,
     machineData,
+    leader: { recordVersion: 24 },
   };
   const view = { snapshot: () => snapshot as unknown as ClusterSnapshot, atLeast: async () => {} };
   const machine = {
+    leader: snapshot.leader,
     paths: [db],
     isRunning: true,
     hasHadUnit: true,
@@ -80,6 +82,19 @@ test('the target of a move reports its copy, although it has never seen the pin'
   machine.received = [unit];
   await reporter.check();
   expect(machine.stored()).toEqual([[db, 7]]);
+});
+
+test('the report waits for a leader that grants workers the right to write it', async () => {
+  const machine = openMachine();
+  machine.pinTo('a');
+  machine.leader.recordVersion = 23;
+  const reporter = machine.start();
+  await reporter.check();
+  expect(machine.calls).not.toContain('write');
+
+  machine.leader.recordVersion = 24;
+  await reporter.check();
+  expect(machine.stored()).toEqual([[db, undefined]]);
 });
 
 test('a copy is measured once, even across a restart, and its record goes with it', async () => {

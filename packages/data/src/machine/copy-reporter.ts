@@ -1,5 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
-import { ConflictError, keptDirectoriesOf, unitsTiedTo, warnOnce } from '@muster/core';
+import {
+  ConflictError,
+  keptDirectoriesOf,
+  knowsFeature,
+  unitsTiedTo,
+  warnOnce,
+} from '@muster/core';
 import type {
   ClockAndLog,
   ClusterSnapshot,
@@ -79,6 +85,8 @@ export class DataCopyReporter {
       // After a restore of etcd, a note may be ahead of the cluster.
       if (view.snapshot().revision < pinRevision) await view.refresh(viewTimeoutMs);
       const snapshot = view.snapshot();
+      // etcd refuses a worker's report until a leader that knows the record has granted its key.
+      if (snapshot.leader !== null && !knowsFeature(snapshot.leader, 'dataCopies')) return;
       this.#watched = watchedDirectories(snapshot, id, [
         ...pins.map(({ unit }) => unit),
         ...received.filter((unit) => snapshot.pins.has(unit)),

@@ -102,6 +102,7 @@ export class EtcdUsers {
       keys.range('state', machine),
       keys.range('copy', machine),
       ...own.map(singleKeyRange),
+      singleKeyRange(keys.machineData(machine)),
       singleKeyRange(keys.proxy(machine)),
       keys.range('proxied', machine),
     ];
