@@ -59,8 +59,9 @@ export function startRelationsOf(files: readonly NamedFile[]): StartRelations {
 /**
  * Why the default state of a unit may not be what its author wants:
  * - `on-demand`: only `OnFailure=`, `OnSuccess=` or a unit that is merely loaded starts it.
- * - `unused-job`: it is a oneshot that nothing enables or needs.
- * - `manual-job`: the same, in a directory that was evidently written for `systemctl enable`.
+ * - `unused-job`: it is a oneshot that nothing enables or needs, and no launched unit comes after.
+ * - `manual-job`: nothing enables or needs it, in a directory that was evidently written for
+ *   `systemctl enable`.
  *
  * musterd draws the conclusion, because only it knows whether the unit is new. A unit that is
  * deployed keeps its state.
@@ -110,12 +111,23 @@ export function startHintsOf(
   }
 
   const usesInstall = units.some((unit) => hasSection(unit, 'Install'));
+  const awaited = awaitedUnits(units.filter(({ name }) => !hints.has(name)));
   for (const unit of launched.filter(isOneshot)) {
     if (pulledInBy.has(unit.name) || handlers.has(unit.name)) continue;
-    const isEvident = usesInstall && !hasSection(unit, 'X-Fleet');
-    hints.set(unit.name, isEvident ? 'manual-job' : 'unused-job');
+    if (usesInstall && !hasSection(unit, 'X-Fleet')) hints.set(unit.name, 'manual-job');
+    else if (!awaited.has(unit.name)) hints.set(unit.name, 'unused-job');
   }
   return hints;
+}
+
+/** Returns the units that a launched unit or a template names in `After=`. */
+function awaitedUnits(units: readonly UnitWithState[]): Set<string> {
+  const followers = units.filter(
+    ({ name, desiredState }) => desiredState === 'launched' || parseUnitName(name).isTemplate,
+  );
+  return new Set(
+    followers.flatMap((unit) => readUnitListOption(unit, unit.name, 'Unit', ['After'])),
+  );
 }
 
 function isOneshot(unit: NamedFile): boolean {
