@@ -8,7 +8,7 @@ import { writeFiles } from '../testing/write-files.ts';
 import type { Files } from '../testing/write-files.ts';
 import type { FileSystemReader } from './file-tree.ts';
 import { locationOfMergedLine } from './merge-options.ts';
-import { readUnitDirectories } from './read-directory.ts';
+import { inspectUnitDirectories, readUnitDirectories } from './read-directory.ts';
 import type { ParsedUnitDirectory } from './read-directory.ts';
 
 let root: string;
@@ -391,4 +391,17 @@ describe('links in NAME.wants and NAME.requires', () => {
       expect.stringContaining('add "web: launched" or "web: loaded"'),
     ]);
   });
+});
+
+test('no job counts as unused while a file that may need it cannot be parsed', () => {
+  const hint = (more: string) => {
+    writeFiles(root, {
+      'a/job.service': '[Service]\nType=oneshot\n',
+      'a/web.service': text(0) + more,
+    });
+    const { units } = inspectUnitDirectories([path.join(root, 'a')], {});
+    return units.find(({ name }) => name === 'job.service')?.startHint;
+  };
+  expect(hint('')).toBe('unused-job');
+  expect(hint('Restart always\n')).toBeUndefined();
 });

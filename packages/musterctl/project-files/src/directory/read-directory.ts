@@ -117,7 +117,8 @@ function inspect(
   const merged = readUnits(resolveLayeredUnits(layers, settings, report), reading);
   const stated = statedUnits(settings);
   const linked = withDependencyLinks(merged, layers, (name) => stated.has(name), report);
-  const units = withStartHints(describeUnits(embedNamedFiles(linked), report), stated);
+  const described = describeUnits(embedNamedFiles(linked), report);
+  const units = withStartHints(described, stated, problems.length > 0);
   if (units.length === 0 && problems.length === 0) {
     const message = `there is no unit file, or all are taken away by links to /dev/null${subdirectoryHint(paths, tree)}`;
     report({ kind: 'empty', path: paths.join(', '), line: null, message });
@@ -293,10 +294,13 @@ function statedUnits(settings: readonly ProjectSettings[]): Set<string> {
 function withStartHints(
   units: readonly DirectoryUnit[],
   stated: ReadonlySet<string>,
+  hasProblems: boolean,
 ): DirectoryUnit[] {
   const hints = startHintsOf(units, (name) => stated.has(name));
   return units.map((unit) => {
     const startHint = hints.get(unit.name);
+    // A file that could not be read may be the one that needs the job.
+    if (hasProblems && startHint === 'unused-job') return unit;
     return startHint === undefined ? unit : { ...unit, startHint };
   });
 }
