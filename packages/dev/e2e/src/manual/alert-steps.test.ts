@@ -1,3 +1,4 @@
+import { statSync } from 'node:fs';
 import { Command } from 'commander';
 import { clusterProblemCodes, clusterProblemsOf } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
@@ -380,6 +381,9 @@ afterAll(() => made.api.close());
 
 /** Parses a command as musterctl does, with the actions of the verbs replaced. */
 async function parse(line: string): Promise<void> {
+  // A pointer to the manual stands in quotes, and names a page instead of a verb.
+  const [, topic] = /^help (\S+)"/.exec(line) ?? [];
+  if (topic !== undefined) return void statSync(`${__dirname}/../../../../../docs/${topic}.md`);
   const program = new Command().configureOutput({ writeErr: () => undefined });
   const terminal = openTerminal(process.stdout, process.stderr, {});
   const given = { terminal, environment: {}, programName: 'musterctl' } as const;

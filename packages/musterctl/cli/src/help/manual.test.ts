@@ -49,6 +49,20 @@ test('a page says where its links lead, and names the other page of its name', (
   ]);
 });
 
+test('a link within a page names its section', () => {
+  const pages = [
+    page('guides/git', 'Git', 'You can [limit that](#limit-a-sync).\n\n## Limit a `sync`'),
+  ];
+  expect(lookUp({ ...manual, pages }, 'git')).toContain('limit that (see "Limit a `sync`").');
+});
+
+test('a page that has moved can be shown, but is not listed', () => {
+  const pages = [...manual.pages, page('guides/firewall', 'Ports', '<!-- moved -->')];
+  expect(lookUp({ ...manual, pages }, 'firewall')).toBe('# Ports');
+  expect(lookUp({ ...manual, pages }, 'topics')).toContain('guides/jobs');
+  expect(lookUp({ ...manual, pages }, 'topics')).not.toContain('firewall');
+});
+
 test.each([
   ['Ruote=', '(Did you mean Route=?)'],
   ['storge', '(Did you mean storage?)'],

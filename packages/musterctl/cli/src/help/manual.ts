@@ -69,12 +69,12 @@ export function unknownTopicMessage(
 }
 
 function topicList({ pages, command }: Manual): string {
+  const current = pages.filter(({ text }) => !text.includes('<!-- moved -->'));
   return `The pages of the manual:
-${topicLines(inReadingOrder(pages))}
+${topicLines(inReadingOrder(current))}
 
 "${command} TOPIC" shows a page, and "${command} Route=" a unit option.
-You can leave out the folder. A verb of that name then comes first, and a guide
-comes before a reference.`;
+The folder is needed only if a verb or another page has the same name.`;
 }
 
 /** Takes a topic with or without its folder, or the path that an older musterd has printed. */
@@ -116,7 +116,18 @@ function render(manual: Manual, path: string, markdown: string): string {
     if (option !== undefined) return `${command} ${option}=`;
     const page = pages.find((each) => each.path === file);
     if (page === undefined) return `/usr/share/doc/muster/${file} on a machine`;
-    return page.text === markdown ? null : `${command} ${manualTopic(file)}`;
+    if (page.text !== markdown) return `${command} ${manualTopic(file)}`;
+    const heading = headingAt(page, anchor);
+    return heading === undefined || heading === text ? null : `see "${heading}"`;
   };
   return renderMarkdown(markdown, { width, describeLink });
+}
+
+function headingAt({ text }: Page, anchor: string | undefined): string | undefined {
+  const anchorOf = (heading: string): string =>
+    heading
+      .toLowerCase()
+      .replace(/[^\w -]/g, '')
+      .replaceAll(' ', '-');
+  return text.match(/(?<=^#+ ).*/gm)?.find((heading) => anchorOf(heading) === anchor);
 }
