@@ -36,7 +36,7 @@ put() { mkdir -p "${1%/*}" && cat >"$1"; }
 # The modes of the files must not depend on the umask of the checkout.
 add_examples() {
   mkdir -p "$1"
-  cp -r units/{floating-ip,journal,mail,postgres,proxy,shop,wildcard} "$1/"
+  cp -r units/{floating-ip,journal,logs,mail,mariadb,postgres,proxy,shop,wildcard} "$1/"
   chmod -R u=rwX,go=rX,a-s "$1"
 }
 
