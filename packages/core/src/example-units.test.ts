@@ -8,7 +8,7 @@ import { quadletUnitName } from './quadlet/file-names.ts';
 
 const directory = join(__dirname, '../../../units');
 const names = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
-  /\.(?!(?:md|yaml|d|conf|mjs|json|css|sql|sh|py)$)\w+$/.test(name),
+  /\.(?!(?:md|ya?ml|d|conf|mjs|json|css|sql|sh|py)$)\w+$/.test(name),
 );
 
 test.each(names)('the example %s has no problems or warnings, also as an instance', (name) => {

@@ -23,9 +23,7 @@ test.each(['status', 'cancel'])(
     proxy.before = (call, answer) => {
       if (call === 'GET /v1/data-backups') answer.end(JSON.stringify({ backups }));
     };
-    expect((await proxy.run(`data ${project}`)).err).toContain(
-      `secret set ${project}-backup.env`,
-    );
+    expect((await proxy.run(`data ${project}`)).err).toContain(`secret set ${project}-backup.env`);
     expect(await proxy.run('data status --operations -o json')).toMatchObject({ out: '[]\n' });
   },
 );
