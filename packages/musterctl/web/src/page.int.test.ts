@@ -146,7 +146,11 @@ test('on a phone, the overview and the project begin with the outage and its com
 test('a service that has ended is wrong; with an older musterd there are states, but no verdict', async () => {
   await show(3, 3);
   cluster.report(unit, { activeState: 'inactive', subState: 'dead' });
-  await sees(page, 'article', /^api@1 has ended on .* it should stay up$/);
+  await sees(
+    page,
+    'article',
+    /^api@1 has ended on .* it should stay up If it is a job, give it Type=oneshot/,
+  );
   await sees(page, '.copy.ended', /^@1$/);
   for (const line of ['TypeError: bad', '  at a', '  at b', '  at c', '}']) cluster.log(unit, line);
   cluster.fail(unit, 1, 'Node.js v20.19.0');
