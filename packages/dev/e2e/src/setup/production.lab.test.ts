@@ -1,4 +1,4 @@
-// lab: 280 s
+// lab: 400 s
 // needs: root:bare-trixie sshd curl pebble rclone git
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { quote } from '@muster/lab/cluster';
@@ -105,6 +105,7 @@ test('start runs three instances of a template', async () => {
 
 test('the cluster deploys the first push, and the second', async () => {
   const untilDeployed = () => laptop.sh('cd shop; musterctl rollout wait --timeout 5m shop');
+  await untilText(() => laptop.sh('musterctl status'), /shop follows branch main/, 300_000);
   await untilDeployed();
   await laptop.sh(`sed -i "s/process.env.NODE_ENV/'pushed'/" shop/app.js`);
   await push();
