@@ -115,7 +115,8 @@ run_command() {
   watcher=$!
   wait "$group" 2>/dev/null || status=$?
   kill -KILL -- "-$group" 2>/dev/null || true
-  kill "$watcher" 2>/dev/null || true
+  # After SIGTERM, a subshell that has only just started would run the EXIT trap, which removes the output.
+  { kill -KILL "$watcher" && wait "$watcher"; } 2>/dev/null || true
   return "$status"
 }
 
