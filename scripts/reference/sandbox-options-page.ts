@@ -19,7 +19,7 @@ const network = '`network.target`, `network-online.target` and `nss-lookup.targe
 const ownPort = 'of the project, optionally on `127.0.0.1`, `[::1]`, `0.0.0.0` or `[::]`';
 const ownSecret = "a secret with the project's prefix";
 
-/** What each rule allows that has no `allows`. The key is the first option that has the rule. */
+/** These texts describe the rules that lack `allows`. The key is the first option of a rule. */
 const descriptions: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   Unit: {
     After: `units or templates of the same apply, and ${network}`,

@@ -40,7 +40,7 @@ interface CachedCluster {
    * The last snapshot that was returned. Null if records have changed since, even at its revision.
    */
   lastSnapshot: ClusterSnapshot | null;
-  /** What a single member has answered while the informer could not read anything. */
+  /** The state that was read from a single member of etcd while the informer could read nothing. */
   lastKnown: Promise<LastKnownCluster> | null;
 }
 

@@ -121,7 +121,7 @@ test('a lost majority and its return are sent to the webhook, and a login still 
   const told = (): Promise<string> => lab.sh(worker, 'grep -o "^[BE].*no majority" /root/told');
   await untilText(told, /Began/);
 
-  // Nobody has asked this musterd anything, and it has never read etcd.
+  // The restart leaves a musterd that has had no request, and has never read etcd.
   await Promise.all([2, 3].map((server) => lab.sh(server, 'systemctl kill -s STOP musterd')));
   await lab.sh(1, 'systemctl restart musterd');
   const { name: lost } = await lab.machine(2);
