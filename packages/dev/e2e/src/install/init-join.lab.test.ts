@@ -260,7 +260,7 @@ test('a reinstalled server takes the place of the old one, which can be forgotte
   await lab.sh(3, 'rm -r /var/lib/muster');
   await untilText(() => refusal(3, machines.joinCommand('server')), /^0 /);
   expect(await lab.sh(1, `musterctl machine forget --yes ${machines.at(3).id}`)).toContain(
-    'is forgotten',
+    'is removed',
   );
   await untilText(
     async () => String((await machines.etcdctl(1, 1, 'user', 'list')).includes(machines.at(3).id)),

@@ -31,8 +31,7 @@ type Recipe = keyof typeof recipes;
 function block(recipe: Recipe, start: string): string {
   const { guide, word } = recipes[recipe];
   const page = readFileSync(resolve(__dirname, `../../../../../docs/guides/${guide}.md`), 'utf8');
-  const [text = ''] =
-    new RegExp(`^${recipe === 'sops' ? '#' : '##+'} .*${word}[^]*`, 'm').exec(page) ?? [];
+  const [text = ''] = new RegExp(`^#+ .*${word}[^]*`, 'm').exec(page) ?? [];
   const blocks = [...text.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, code = '']) => code);
   const found = blocks.find((code) => code.startsWith(start));
   if (found === undefined) throw new Error(`no block of the ${recipe} recipe begins with ${start}`);
