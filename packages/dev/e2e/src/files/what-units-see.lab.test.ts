@@ -139,8 +139,9 @@ describe.each(labSystems.map((each) => (each === 'trixie' ? 'podman' : each)))(
         '/opt/fixed is on a read-only file system',
       );
       expect(await cluster.running(['web.service'])).toEqual(before);
-      await ctl('destroy web');
+      // The machine removes these mount points some time after the unit has left.
       expect(await sh('find /opt/new')).toBe('/opt/new\n/opt/new/folder');
+      await ctl('destroy web');
       for (const destination of ['/opt/file', '/opt/fixed/a'])
         expect(
           (
