@@ -135,9 +135,7 @@ test('0.6.0 also builds a project that follows git, and a preview of it', async 
     await writeOnLaptop(laptop, `cart/${file}`, text);
   await withRelease(`git init -q --bare -b main ${originOf('cart')}; cd cart; git init -qb main
     musterctl new node --project cart --host cart.example.org
-    ${push('cart')}`);
-  // In cart, the uncommitted folder "sync" would be a source of the build, and so change the plan.
-  await withRelease(`mkdir cart-sync; cd cart-sync
+    ${push('cart')}
     musterctl new sync --yes file://${originOf('cart')} --path units; musterctl apply --yes sync`);
   await untilText(() => withRelease('musterctl status'), /cart follows branch main/, 300_000);
   await untilText(() => withRelease('musterctl status cart'), /State: done/, 300_000);
