@@ -45,7 +45,7 @@ machine_variable() {
 }
 
 begin() {
-  [[ -z $(machine_variable MUSTER_TRIAL) ]] || fail 'this cluster is a trial, which writes no backups'
+  [[ -z $(machine_variable MUSTER_TRIAL) ]] || fail 'this cluster is a test restore, which writes no backups'
   open_record "$UNIT"
 }
 

@@ -488,7 +488,7 @@ describe('backup', () => {
     backUp(0);
     expect(read('/run/calls')).toContain(',restore=r1\n');
     write('/run/muster/machine.env', 'MUSTER_TRIAL="yes"\n');
-    expect(() => backUp(0)).toThrow('is a trial');
+    expect(() => backUp(0)).toThrow('is a test restore');
   });
 
   test('refuses an empty directory', () => {

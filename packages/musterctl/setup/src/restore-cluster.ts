@@ -148,7 +148,7 @@ async function reportFinishedRestore({
       `${first.shown} is in ${isTrial ? 'a test restore' : 'a cluster'} already: --restore needs hosts that are in none, and setup without it adds hosts`,
     ]);
   context.terminal.print(
-    `The ${isTrial ? 'trial' : 'cluster'} is restored already. Nothing was changed.`,
+    `The ${isTrial ? 'test cluster' : 'cluster'} is restored already. Nothing was changed.`,
   );
 }
 

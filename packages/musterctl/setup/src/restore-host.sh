@@ -88,7 +88,7 @@ restore_cluster() {
     if [[ ! -e /var/lib/muster/membership.json && ! -e /var/lib/muster/restore/ready.json ]]; then
       rm "${pending_file:?}"
       end_restore
-      echo 'Nothing was restored. To rehearse beside a cluster that works, run setup with --trial.'
+      echo 'Nothing was restored. To test a restore beside a cluster that works, run setup with --trial.'
     fi
     return 1
   fi

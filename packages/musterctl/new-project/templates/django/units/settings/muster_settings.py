@@ -50,7 +50,7 @@ for _alias, _database in DATABASES.items():
         if not (_host.startswith(f"{_environment}-") and _host.split(".")[-1] == "muster"):
             raise SystemExit(
                 f"the database {_alias} may be production's: give this environment its own, "
-                f"and add Environment=OWN_DATABASE={_environment} in its layer"
+                f"and add Environment=OWN_DATABASE={_environment} in its overlay"
             )
 if _state:
     MEDIA_ROOT = Path(_state, "media")
