@@ -121,7 +121,7 @@ export function startHintsOf(
 }
 
 /** Returns the units that a launched unit or a template names in `After=`. */
-function awaitedUnits(units: readonly UnitWithState[]): Set<string> {
+export function awaitedUnits(units: readonly UnitWithState[]): Set<string> {
   const followers = units.filter(
     ({ name, desiredState }) => desiredState === 'launched' || parseUnitName(name).isTemplate,
   );

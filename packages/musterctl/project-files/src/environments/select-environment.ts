@@ -20,6 +20,7 @@ import { keepUnitsTogether } from '../directory/keep-together.ts';
 import { mergeDropInOptions } from '../directory/merge-options.ts';
 import { inspectUnitDirectories } from '../directory/read-directory.ts';
 import type { DirectoryUnit, ParsedUnitDirectory } from '../directory/read-directory.ts';
+import { awaitedUnits } from '../directory/who-starts.ts';
 import type { Environment, EnvironmentOptions } from './environment.ts';
 import { readProduction } from './read-production.ts';
 import { qualifiedName, renameOption } from './rename-option.ts';
@@ -75,7 +76,7 @@ export function selectDeployment(
   const production = readProduction(project, stages[last]?.units ?? [], all);
   const environment = { name, prefix, shared: new Set(options.share), production };
   assertDistinctNames(environment);
-  const units = own.map((unit) => renameUnit(unit, environment));
+  const units = withoutManualJobs(own).map((unit) => renameUnit(unit, environment));
   assertNoFollowers(own, units);
   return { project: project && prefix + project, units, environment };
 }
@@ -107,6 +108,16 @@ function assertNoFollowers(own: readonly DirectoryUnit[], renamed: readonly Dire
   }
 }
 
+/** Production has such a job already, or refuses it. An environment must not fail where that runs. */
+function withoutManualJobs(units: readonly DirectoryUnit[]): DirectoryUnit[] {
+  const awaited = awaitedUnits(units.filter(({ startHint }) => startHint !== 'on-demand'));
+  return units.map((unit) => {
+    const { startHint, ...plain } = unit;
+    if (startHint !== 'manual-job') return unit;
+    return awaited.has(unit.name) ? plain : { ...plain, startHint: 'unused-job' };
+  });
+}
+
 function renameUnit(unit: DirectoryUnit, environment: Environment): DirectoryUnit {
   const { name, prefix } = environment;
   // An instance without a text of its own gets that of its template, so both are renamed alike.
@@ -121,9 +132,7 @@ function renameUnit(unit: DirectoryUnit, environment: Environment): DirectoryUni
     sections.map((section) => ({ section, name: 'Environment', value, path: unit.path, line: 1 })),
   ]);
   const text = unit.text === null ? null : serializeUnitFile({ options });
-  // Production has such a job already, or refuses it. An environment must not fail where that runs.
-  const hint = unit.startHint === 'manual-job' && { startHint: 'unused-job' as const };
-  return { ...unit, name: prefix + unit.name, options, text, ...hint };
+  return { ...unit, name: prefix + unit.name, options, text };
 }
 
 function renamerFor(unit: string, environment: Environment): Renamer {
