@@ -19,16 +19,13 @@ export async function defineProgram(
   argv: readonly string[] = [],
 ): Promise<Command> {
   const { programName } = context;
-  const helpVerb = new Command('help')
-    .argument('[topic]')
-    .description('show the help of a verb, a page of the manual or a unit option');
   program
     .name(programName)
     .usage('[options] VERB …')
     .description('Runs systemd units on a cluster of machines.')
     .version(versionLine(programName), '-v, --version', 'print the version of this program')
     .helpOption('-h, --help', 'show help')
-    .addHelpCommand(helpVerb)
+    .helpCommand('help [command]', 'show the help of a command')
     .exitOverride()
     .showSuggestionAfterError()
     .addOption(
@@ -53,6 +50,7 @@ export async function defineProgram(
     if (only !== null && verb !== only) continue;
     (await load())(program.command(verb, { hidden: verb.startsWith('_') }), context);
   }
+  const helpVerb = addHelpVerb(program);
   program.hook('preAction', (_, verb) => {
     // Copy the global --timeout into the options of verbs that wait, see `WaitOptions`.
     const waits = verb.getOptionValue('block') !== undefined;
@@ -74,6 +72,15 @@ export async function defineProgram(
     fleetctl.readFleetctlEnvironment(program, context);
   }
   return program;
+}
+
+/** Call it after adding the verbs. They would inherit this command, but cannot show the manual. */
+function addHelpVerb(program: Command): Command {
+  const helpVerb = new Command('help')
+    .argument('[topic]')
+    .description('show the help of a verb, a page of the manual or a unit option');
+  program.addHelpCommand(helpVerb);
+  return helpVerb;
 }
 
 /** Returns the verb if it is written in full, and only global options stand before it. */

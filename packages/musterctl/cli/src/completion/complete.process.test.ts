@@ -108,6 +108,8 @@ describe('other words', () => {
       ['set', 'remove', 'help'],
     ],
     [['help', 'list-m'], ['list-machines']],
+    [['help', 'topi'], ['topics']],
+    [['topi'], []],
     [['nonsense', ''], []],
     [['list-', ''], []],
     [

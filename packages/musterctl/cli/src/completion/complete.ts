@@ -4,10 +4,11 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import type { Command, Option } from 'commander';
 import type { ApiClient } from '@muster/client';
-import { tryOrNull, unitTypes } from '@muster/core';
+import { manualTopic, tryOrNull, unitTypes } from '@muster/core';
 import { implicitShowCommand } from '@muster/cli-base/args/normalize-arguments';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { verbPath } from '../help/help.ts';
+import { builtInTitles } from '../help/topics.ts';
 import { FieldsOption } from '../lists/list.ts';
 import { findCompletionPosition } from './cursor-context.ts';
 import type { CompletionPosition } from './cursor-context.ts';
@@ -82,6 +83,8 @@ async function candidatesAt(cursor: CompletionRequest): Promise<Completions> {
       return fixedCandidates([]);
     case 'verb':
       return verbsAt(cursor);
+    case 'topic':
+      return { list: [...verbsOf(command), ...topics()], files: null };
     case 'flag':
       return { list: flagsOf(command), files: null };
     case 'value':
@@ -104,6 +107,14 @@ function verbsOf(command: Command): Completion[] {
     const about = help.subcommandDescription(verb);
     return [verb.name(), ...verb.aliases()].map((value) => ({ value, about }));
   });
+}
+
+function topics(): Completion[] {
+  const pages = builtInTitles().map((page) => ({
+    value: manualTopic(page.path),
+    about: page.title,
+  }));
+  return [{ value: 'topics', about: 'list the pages of the manual' }, ...pages];
 }
 
 /** Returns the options of the verb and the global options. */

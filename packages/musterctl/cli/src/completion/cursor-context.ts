@@ -13,7 +13,7 @@ export interface CompletionPosition {
   /** The verb before the cursor; the program itself if there is none yet. */
   readonly command: Command;
   readonly wanted:
-    | { readonly type: 'verb' | 'flag' | 'nothing' }
+    | { readonly type: 'verb' | 'topic' | 'flag' | 'nothing' }
     | { readonly type: 'value'; readonly option: Option }
     | { readonly type: 'operand'; readonly index: number };
   /** The text that candidates have to begin with. */
@@ -46,6 +46,7 @@ class LineParser {
   #pendingOption: Option | null = null;
   #haveOptionsEnded = false;
   #isVerbUnknown = false;
+  #isAfterHelp = false;
 
   constructor(program: Command) {
     this.#program = program;
@@ -90,7 +91,7 @@ class LineParser {
   #wantedAt(word: string): CompletionPosition['wanted'] {
     if (this.#isVerbUnknown) return { type: 'nothing' };
     if (word.startsWith('-') && !this.#haveOptionsEnded) return { type: 'flag' };
-    if (this.#wantsVerb()) return { type: 'verb' };
+    if (this.#wantsVerb()) return { type: this.#isAfterHelp ? 'topic' : 'verb' };
     if (this.#isRemote(this.#operands.length + 1)) return { type: 'nothing' };
     return { type: 'operand', index: this.#operands.length };
   }
@@ -132,7 +133,8 @@ class LineParser {
   }
 
   #readVerb(word: string): void {
-    if (word === 'help' && this.#command === this.#program) return;
+    this.#isAfterHelp = word === 'help' && this.#command === this.#program;
+    if (this.#isAfterHelp) return;
     const synonym = this.#command === this.#program ? verbSynonyms.get(word) : undefined;
     if (synonym !== undefined) return synonym.forEach((verb) => this.#readVerb(verb));
     const implied = implicitShowCommand(this.#command, word);

@@ -1,10 +1,12 @@
 import type { Command } from 'commander';
+import { manualTopic } from '@muster/core';
 import { verbSynonyms } from '@muster/cli-base/args/habits';
 import type { ProgramName } from '@muster/cli-base/args/program-name';
 import { authVerbsHelp, namesAndSecretsHelp } from './access-help.ts';
 import { machineHelp, setupHelp } from './machine-help.ts';
 import { overviewHelp } from './overview.ts';
 import { builtInTitles, pagesAbout, topicLines } from './topics.ts';
+import type { PageTitle } from './topics.ts';
 import { readOnlyVerbsHelp, projectHelp, unitChangeHelp } from './unit-help.ts';
 
 interface VerbHelp {
@@ -59,6 +61,14 @@ const verbsByHeading = {
   'Networking:': 'names routes port-forward',
   'Secrets and access:': 'credential env token login context certificate',
   'Setting up machines:': 'setup init join leave set-address',
+};
+
+/** The pages of the verbs whose names would lead to no page, or to one about something else. */
+const topicsByVerb: Readonly<Record<string, readonly string[]>> = {
+  drain: ['guides/maintenance'],
+  env: ['guides/secrets'],
+  reboot: ['guides/maintenance'],
+  updates: ['guides/os-updates', 'guides/reboots', 'reference/updates'],
 };
 
 /** The subcommands that run when none is named. The help of their verb includes theirs. */
@@ -141,11 +151,18 @@ function exampleText({ examples }: VerbHelp, programName: string): string {
   return ['', 'Example:', ...lines].join('\n');
 }
 
-/** Names the pages that are called like the verb, because `help VERB` does not lead to them. */
 function manualText(verb: Command, programName: string): string {
+  const pages = pagesOf(verb);
+  return pages.length === 0 ? '' : `\n\nManual:\n${topicLines(pages, `${programName} help `)}`;
+}
+
+/** The default is the pages that are called like the verb, because `help VERB` hides them. */
+function pagesOf(verb: Command): PageTitle[] {
   const path = verbPath(verb);
+  const topics = topicsByVerb[path];
+  if (topics !== undefined)
+    return builtInTitles().filter((page) => topics.includes(manualTopic(page.path)));
   const synonyms = [...verbSynonyms].filter(([, verbs]) => verbs.join(' ') === path);
   const aliases = path.includes(' ') ? [] : verb.aliases();
-  const pages = pagesAbout(builtInTitles(), [path, ...aliases, ...synonyms.map(([word]) => word)]);
-  return pages.length === 0 ? '' : `\n\nManual:\n${topicLines(pages, `${programName} help `)}`;
+  return pagesAbout(builtInTitles(), [path, ...aliases, ...synonyms.map(([word]) => word)]);
 }

@@ -31,6 +31,10 @@ test.each([
   ['musterctl help secrets', /^# .*secrets/i],
   ['musterctl help backup', /^Usage: musterctl backup.*\n {2}musterctl help guides\/backup /s],
   ['musterctl help projects', /^Usage: musterctl rollout show.* help guides\/projects /s],
+  ['musterctl help reboot', /Manual:\n {2}musterctl help guides\/maintenance .*\n$/],
+  ['musterctl help updates', /Manual:\n.*guides\/os-updates .*\n.*guides\/reboots .*\n.*\n$/],
+  ['musterctl help env', /help \[command\] .* help guides\/secrets /s],
+  ['musterctl __complete fish -- help guides/gi', /^guides\/git\tDeploy with .*\n$/],
   ['musterctl help des', /^Usage: musterctl destroy/],
   ['fleetctl help topics', /"fleetctl help TOPIC"/],
 ])('%s', (line, output) => {

@@ -63,6 +63,11 @@ test('a page that has moved can be shown, but is not listed', () => {
   expect(lookUp({ ...manual, pages }, 'topics')).not.toContain('firewall');
 });
 
+test('the pages that mention a word begin with the written ones', () => {
+  const pages = [...manual.pages, page('reference/generated/api', 'API', 'nightly nightly')];
+  expect(unknownTopicMessage({ ...manual, pages }, 'nightly', [])).toMatch(/jobs.*\n.*api/);
+});
+
 test.each([
   ['Ruote=', '(Did you mean Route=?)'],
   ['storge', '(Did you mean storage?)'],

@@ -49,10 +49,12 @@ export function unknownTopicMessage(
   );
   const [name = ''] = word.split('=');
   const known = isOption ? options : [...verbs, 'topics', ...topics, ...options];
+  // The generated lists repeat many words, and explain few.
+  const isGenerated = ({ path }: Page): number => Number(path.includes('/generated/'));
   const mentions = inReadingOrder(pages)
     .map((page) => ({ ...page, count: countWord(page.text, name) }))
     .filter(({ count }) => count > 0)
-    .sort((a, b) => b.count - a.count)
+    .sort((a, b) => isGenerated(a) - isGenerated(b) || b.count - a.count)
     .slice(0, 5);
   // A word that the manual uses is less likely to be a typo.
   const maxDistance = mentions.length > 0 ? 1 : Math.min(2, Math.floor(name.length / 2));
