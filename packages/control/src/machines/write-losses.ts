@@ -128,6 +128,6 @@ function presentError(machine: string, { machines }: ClusterSnapshot): RequestEr
   const why = isAway
     ? 'its musterd was stopped, and its units may run on until the machine counts as down'
     : 'it is present';
-  const message = `machine ${machine} cannot be removed: ${why}; only a machine that is down can`;
+  const message = `machine ${machine} is not removed: ${why}; wait until it is down, or run "musterctl leave" on it`;
   return new RequestError('machine-present', message);
 }

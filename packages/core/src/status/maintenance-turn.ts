@@ -50,7 +50,7 @@ export function planEtcdMaintenance(
       // While etcd has no leader, health reports are unreadable, so a missing one means nothing.
       if (holder.health !== null || !quorumStatusOf({ servers }).hasLeader)
         return { type: 'busy', machine, work };
-      const why = `${holder.name} has the turn, but does not report; start musterd there, or remove that machine`;
+      const why = `${holder.name} has the turn, but does not report; start musterd there, or remove it with "musterctl machine forget" if it is lost`;
       return { type: 'blocked', machine, work, why };
     }
     if (!isConfirmed) return { type: 'failed', machine, work, why: problem };

@@ -376,7 +376,8 @@ function untilNoTurn(
   roster: Pick<EtcdAdmin['roster'], 'read'>,
   except: string | null,
 ): Promise<void> {
-  const hint = 'start musterd there, or remove that machine, and run this command again';
+  const hint =
+    'start musterd there, or remove it with "musterctl machine forget" if it is lost. Then run this command again';
   const wait = { what: 'the maintenance of etcd', hint, limitMs: 180_000 };
   return waitFor(setup, wait, async () => {
     const { turn, servers } = await roster.read();

@@ -30,7 +30,7 @@ export async function assertProtectedLikeProduction(
   if (hasLimits(project) && !hasLimits(prefix + project) && !hasPool) {
     const command = isPreviewName ? `preview enable ${project}` : `limits set ${prefix}${project}`;
     throw new CommandFailedError(
-      `${project} is sandboxed, but without limits ${prefix}${project} would run outside of the sandbox: first run "musterctl ${command}"`,
+      `${project} is sandboxed, but ${prefix}${project} has no limits, and would run outside of the sandbox: first run "musterctl ${command}"`,
     );
   }
   if (hosts.size === 0) return;

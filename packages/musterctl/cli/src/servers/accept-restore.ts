@@ -192,7 +192,7 @@ function chosenCopies({ options }: Run, body: RestoreStatusBody): readonly Resto
   const { units, missing } = selectUnits(named, candidates);
   if (missing.length > 0)
     throw new CommandFailedError(
-      `${missing.join(', ')}: no such unit is unmanaged, so nothing was changed`,
+      `${missing.join(', ')}: no unmanaged unit has this name, so nothing was changed`,
     );
   const names = new Set(units.map(({ name }) => name));
   return kept.filter(({ unit }) => names.has(unit));

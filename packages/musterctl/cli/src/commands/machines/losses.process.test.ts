@@ -151,7 +151,7 @@ describe('machine forget', () => {
   });
 
   test.each([
-    ['one that is there', 'host-12', /is there: only a machine that is down can be removed/],
+    ['one that is there', 'host-12', /is there: .* only a machine that is down.*musterctl leave/],
     ['one that does not exist', '9999', /no machine is "9999"/],
   ])('refuses %s', async (_, machine, message) => {
     const { status, err } = await musterctl('machine', 'forget', '--yes', machine);
@@ -174,7 +174,7 @@ describe('machine forget', () => {
     expect([status, err]).toEqual([
       1,
       lines(
-        `error: machine ${m2} is away after an orderly stop of its musterd: only a machine that is down can be removed`,
+        `error: machine ${m2} is away after an orderly stop of its musterd: this command removes only a machine that is down`,
       ),
     ]);
   });

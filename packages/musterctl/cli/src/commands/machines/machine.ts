@@ -73,9 +73,9 @@ async function forget(
 }
 
 function refusalText({ id, awaySince }: MachineBody): string {
-  const rule = 'only a machine that is down can be removed';
+  const rule = 'this command removes only a machine that is down';
   return awaySince === null
-    ? `machine ${id} is there: ${rule}. If it has just failed, try again when \`musterctl list-machines\` shows it as absent`
+    ? `machine ${id} is there: ${rule}. If it has just failed, try again when \`musterctl list-machines\` shows it as absent. To remove a working machine, run \`musterctl leave\` on it`
     : `machine ${id} is away after an orderly stop of its musterd: ${rule}`;
 }
 
