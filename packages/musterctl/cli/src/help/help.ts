@@ -53,7 +53,7 @@ const otherHelp = {
 const verbsByHeading = {
   'Projects:': 'new plan apply sync unfollow rollout limits preview',
   'Inspecting and monitoring:':
-    'cat status explain journal events top web list-units list-unit-files list-timers files notify',
+    'cat status explain journal events top disk web list-units list-unit-files list-timers files notify',
   'Single units:': 'submit load start stop unload restart run exec scale destroy move data',
   'Machines and scheduling:':
     'list-machines metadata cordon uncordon drain reboot updates machine brake cluster rebalance ssh',
