@@ -9,6 +9,8 @@ export class ProcessRunner implements ExecRunner {
   readonly requests: ExecRequest[] = [];
   /** This lists what callers have done with their handles, except for writes. */
   readonly calls: string[] = [];
+  /** The command of every unit's job. Without one, no unit is a job. */
+  job: readonly string[] | null = null;
   readonly #runs = new Map<string, () => ExecHandle>();
   readonly #running = new Map<ExecRequest, () => void>();
 
@@ -28,8 +30,9 @@ export class ProcessRunner implements ExecRunner {
   #start(request: ExecRequest): () => ExecHandle {
     const { work, nohup, attachOnly } = request;
     if (attachOnly === true) throw new ExecRefusedError('unknown-run', 'there is no such run');
-    if (work.type === 'job') throw new ExecRefusedError('not-runnable', 'this is no job');
-    const [program = '', ...words] = 'words' in work ? work.words : ['grep', '-q', 'alarm'];
+    const ownCommand = work.type === 'job' ? this.job : ['grep', '-q', 'alarm'];
+    if (ownCommand === null) throw new ExecRefusedError('not-runnable', 'this is no job');
+    const [program = '', ...words] = 'words' in work ? work.words : ownCommand;
     const child = spawn(program, words);
     this.#running.set(request, () => child.kill());
     child.stdin.on('error', () => {});

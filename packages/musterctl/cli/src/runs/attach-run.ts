@@ -35,6 +35,7 @@ class Attendant {
   readonly #outlives: boolean;
   #run: RemoteRun | null = null;
   #wantsStop = false;
+  #hasOutput = false;
   /** Whether somebody else started the job, in which case Ctrl-C does not stop it. */
   #isGuest = false;
 
@@ -56,12 +57,20 @@ class Attendant {
         this.#say(`warning: ${this.#lostContact(result.reason)}; trying to attach again`);
         result = await this.#attachAgain();
       }
-      if (result.type !== 'lost') return exitOfRunResult(result);
+      if (result.type !== 'lost') return this.#explainSilence(exitOfRunResult(result));
       const reason = `${this.#lostContact(result.reason)}, which stops the run`;
       return exitOfRunResult({ type: 'unknown', reason });
     } finally {
       for (const signal of signals) process.off(signal, this.#onSignal);
     }
+  }
+
+  /** A job that systemd cannot prepare has no output, and only its log has the reason. */
+  #explainSilence(exit: RunExitStatus): RunExitStatus {
+    const { work, unit } = this.#request;
+    if (work.type !== 'job' || exit.status === 0 || this.#hasOutput) return exit;
+    const message = exit.message ?? `error: ${unit} has failed: see "musterctl logs ${unit}"`;
+    return { ...exit, message };
   }
 
   async #begin(channel: ExecFrameChannel): Promise<RemoteExecResult> {
@@ -99,7 +108,7 @@ class Attendant {
     this.#run = run;
     if (this.#wantsStop && this.#isGuest) this.#leave();
     if (this.#wantsStop) run.stop();
-    await printRunOutput(run);
+    if (await printRunOutput(run)) this.#hasOutput = true;
     this.#run = null;
     return run.result;
   }

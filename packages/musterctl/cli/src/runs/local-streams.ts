@@ -35,11 +35,15 @@ export async function forwardStdinToRun(run: RemoteRun): Promise<void> {
   setTimeout(() => run.endInput(), signalMs).unref();
 }
 
-export async function printRunOutput(run: RemoteRun): Promise<void> {
+/** @returns whether there was any output */
+export async function printRunOutput(run: RemoteRun): Promise<boolean> {
+  let hasOutput = false;
   const streams = { stdout: unblocked(process.stdout), stderr: unblocked(process.stderr) };
   for await (const { stream, data } of run.output) {
     await new Promise((resolve) => streams[stream].write(data, resolve));
+    hasOutput = true;
   }
+  return hasOutput;
 }
 
 /** Makes terminal writes asynchronous, or a paused terminal would block the keep-alive pings. */

@@ -64,6 +64,17 @@ test('the status is 125 if nothing was started', async () => {
   }
 });
 
+test('a job that fails without any output names its log', async () => {
+  cli().runner.job = ['false'];
+  expect(await cli().musterctl('run', 'web')).toMatchObject({
+    status: 1,
+    err: expect.stringContaining('has failed: see "musterctl logs web@1.service"'),
+  });
+  cli().runner.job = ['sh', '-c', 'echo oh; exit 1'];
+  expect((await cli().musterctl('run', 'web')).err).not.toContain('has failed');
+  expect((await cli().musterctl('run', 'web', 'false')).err).not.toContain('has failed');
+});
+
 test('the input arrives with its end', async () => {
   const { child, ended } = await begin('web', '--', 'sh', '-c', 'exit $(cat)');
   child.stdin.end('9');
