@@ -67,3 +67,30 @@ test('only a run that began after the wait, and has reached git, counts as a lat
     seen.push((await observer.poll()).evidence.hasSyncedSince);
   expect(seen).toEqual([false, false, false, false, true, true]);
 });
+
+describe('before any sync has reported on the project', () => {
+  const timer = { unit: 'a.timer', machine: null, next: null, last: null, run: null };
+  const observerBeside = (activates: string): CommitObserver => {
+    const attempt = attemptOf({ project: 'wiki', unit: 'sync-wiki.service' });
+    const projects = [summaryOf({ project: 'wiki', attempt })];
+    const client = {
+      timers: async () => ({ revision: 9, timers: [{ ...timer, activates }] }),
+      projects: async () => ({ revision: 9, projects }),
+    };
+    return new CommitObserver(client, 'shop', own);
+  };
+
+  afterEach(() => jest.useRealTimers());
+
+  test('a new sync gets two minutes, and then its log is named', async () => {
+    jest.useFakeTimers();
+    const observer = observerBeside('sync-shop.service');
+    expect(judgeCommit((await observer.poll()).evidence).result).toBe('pending');
+    jest.advanceTimersByTime(120_000);
+    await expect(observer.poll()).rejects.toThrow('"musterctl logs sync-shop.service"');
+  });
+
+  test.each(['sync-wiki.service', 'report.service'])('%s is not waited for', async (unit) => {
+    await expect(observerBeside(unit).poll()).rejects.toThrow('which projects follow git');
+  });
+});

@@ -11,6 +11,8 @@ import type { CommitEvidence } from './commit-verdict.ts';
 
 const defaultTimeoutSeconds = 30 * 60;
 const pollMs = 1000;
+/** This covers a few runs of a new sync, whose first one usually lacks its deploy key. */
+const firstSyncMs = 120_000;
 
 interface CommitWait {
   readonly project: string;
@@ -85,6 +87,7 @@ export class CommitObserver {
   readonly #contains = new Map<string, boolean | null>();
   /** The start times of the runs of the sync that were seen, oldest first. */
   readonly #runs = new Set<number | undefined>();
+  readonly #begunAt = performance.now();
   #firstRevision: number | null = null;
   #wasSeen = false;
   #hasSyncedSince = false;
@@ -103,9 +106,8 @@ export class CommitObserver {
     const summary = projects.find((each) => each.project === project);
     const attempt = summary?.attempt ?? firstAttempts.find((each) => each.project === project);
     if (attempt === undefined && summary?.follows === undefined && !answer.silentSince) {
-      throw new CommandFailedError(
-        `no sync has reported a commit of project ${project}; "musterctl status" shows which projects follow git`,
-      );
+      const attempts = [...projects.map((each) => each.attempt), ...firstAttempts];
+      this.#assertNewSyncMayReport(timers, new Set(attempts.map((each) => each?.unit)));
     }
 
     this.#firstRevision ??= answer.revision;
@@ -121,6 +123,24 @@ export class CommitObserver {
       hasSyncedSince: this.#hasSyncedSince,
     };
     return { ...answer, evidence };
+  }
+
+  /** Nothing tells which project a sync deploys until it has reached git, so any new one counts. */
+  #assertNewSyncMayReport(
+    timers: TimersBody['timers'],
+    reporting: ReadonlySet<string | undefined>,
+  ): void {
+    const sync = timers
+      .flatMap(({ activates }) => activates ?? [])
+      .find((unit) => unit.startsWith('sync-') && !reporting.has(unit));
+    if (sync !== undefined && performance.now() - this.#begunAt < firstSyncMs) return;
+    const hint =
+      sync === undefined
+        ? '"musterctl status" shows which projects follow git'
+        : `see "musterctl logs ${sync}"`;
+    throw new CommandFailedError(
+      `no sync has reported a commit of project ${this.#project}; ${hint}`,
+    );
   }
 
   async #isContainedIn(head: string): Promise<boolean | null> {
