@@ -145,7 +145,7 @@ const findLowServerDisks = inReports((health) => {
   if (member === null || freeBytes === null || !isDiskLow(health)) return null;
   return {
     title: `The disk of the server ${hostname} has little room`,
-    why: `${formatBytes(freeBytes)} are free, and a backup needs ${formatBytes(diskBytesForBackup(member.databaseBytes))}. Its etcd stops when the disk is full.`,
+    why: `It has ${freeBytes === 0 ? 'nothing' : formatBytes(freeBytes)} free, and a backup needs ${formatBytes(diskBytesForBackup(member.databaseBytes))}. Its etcd stops when the disk is full.`,
     remedy: diskRemedy,
   };
 });

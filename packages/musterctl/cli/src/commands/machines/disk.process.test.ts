@@ -32,6 +32,7 @@ KIND     OF    SIZE  PATH
 cache    shop  2G    /var/cache/shop
 journal  -     1G    /var/log/journal
 /var/log/journal: Vacuum it.
+Other files use about 36G. To find them, run there as root: du -xh -t 100M $(stat -c %m /var/lib/muster) | sort -h
 `,
   });
   const { status, out } = await cli().musterctl('disk', 'host-12', '--free', '-o', 'json');
@@ -44,11 +45,18 @@ journal  -     1G    /var/log/journal
   ]);
 });
 
+test('other files are named only if they use more than the parts on the same disk', async () => {
+  parts = [{ ...cache, bytes: 30 * gib }];
+  expect((await cli().musterctl('disk', 'host-12')).out).not.toContain('Other files');
+  parts = [{ ...cache, bytes: 30 * gib, isOnOtherDisk: true }];
+  expect((await cli().musterctl('disk', 'host-12')).out).toContain('Other files use about 39G');
+});
+
 test('a part that cannot be measured has no size, and fails the command', async () => {
   parts = [{ ...journal, bytes: null, error: 'Input/output error' }];
   expect(await cli().musterctl('disk', 'host-12')).toEqual({
     status: 1,
-    out: expect.stringMatching(/journal +- +\? /),
+    out: expect.stringMatching(/journal +- +\? +\S+\n$/),
     err: expect.stringContaining('cannot measure /var/log/journal (journal): Input/output error'),
   });
 });

@@ -131,6 +131,20 @@ function reportLines({ hostname, freed, disk }: MachineReport): string[] {
     `${hostname}: ${free} of ${total} free, and the reserve is ${formatBytes(disk.reserveBytes)}`,
     ...formatTable(['KIND', 'OF', 'SIZE', 'PATH'], rows, false),
     ...disk.parts.flatMap(({ path, advice }) => (advice === undefined ? [] : `${path}: ${advice}`)),
+    ...otherFilesLines(disk),
+  ];
+}
+
+/** Says how to find what fills a disk if muster's own parts are the smaller share. */
+function otherFilesLines({ path, totalBytes, freeBytes, parts }: DiskUsageBody): string[] {
+  const here = parts.filter(({ isOnOtherDisk }) => isOnOtherDisk !== true);
+  if (here.some(({ bytes }) => bytes === null)) return [];
+  const listed = here.reduce((sum, { bytes }) => sum + (bytes ?? 0), 0);
+  const other = totalBytes - freeBytes - listed;
+  if (other <= listed) return [];
+  const command = `du -xh -t 100M $(stat -c %m ${path}) | sort -h`;
+  return [
+    `Other files use about ${formatBytes(other)}. To find them, run there as root: ${command}`,
   ];
 }
 
