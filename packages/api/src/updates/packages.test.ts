@@ -168,10 +168,11 @@ test.each([
   expect((await read('/v1/causes')).causes).toEqual([]);
 });
 
-test('a destroyed sticky unit is not named as a limit of the rollback', async () => {
+test('neither a destroyed sticky unit nor a target is named as a limit of the rollback', async () => {
   await client.setUpdates('default', { install: 'all' });
   made.addUnit('db.service', 1, { fleet: 'Sticky=yes' });
-  for (const unit of ['db.service', 'destroyed.service'])
+  made.addUnit('together.target', 1, { fleet: 'Sticky=yes' });
+  for (const unit of ['db.service', 'destroyed.service', 'together.target'])
     made.api.cluster.store.put(`/muster/home/${unit}`, JSON.stringify({ machine: idOf(1) }));
   await report({ undo: { state: 'none' } });
   expect((await read('/v1/updates')).machines[1].packages.undo.stickyUnits).toEqual(['db.service']);

@@ -137,9 +137,11 @@ function renderUpgrade({
   return { ...rest, ...lists, stickyUnits: [...stickyUnits] };
 }
 
+/** A target, such as that of a project with `together`, has no program that could convert data. */
 function stickyUnitsOn({ pins, units }: ClusterSnapshot, id: string): string[] {
   return [...pins.values()]
     .flatMap(({ unit, machine }) => (machine === id && units.has(unit) ? unit : []))
+    .filter((unit) => !unit.endsWith('.target'))
     .sort();
 }
 
