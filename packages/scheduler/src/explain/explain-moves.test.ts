@@ -9,3 +9,11 @@ test('a move to a machine whose musterd was stopped is refused with that reason'
     /^machine m2 is away/,
   );
 });
+
+test('a move to a machine that is down is refused with that reason', () => {
+  const cluster = new PlannedCluster().machine('m1').unit('a.service');
+  cluster.settle();
+  expect(createExplainer().move(cluster.snapshot(), 'a.service', 'm2')).toMatch(
+    /^machine m2 is down/,
+  );
+});

@@ -138,7 +138,7 @@ export function explainMove(
   if (from === undefined || unit === undefined) return 'it is on no machine that is present';
   if (!isSchedulable(from)) return `musterd was stopped on its machine ${from.id}`;
   const to = model.hosts.get(machine);
-  if (to === undefined) return `machine ${machine} is not present`;
+  if (to === undefined) return `machine ${machine} is down, or not part of the cluster`;
   if (!isSchedulable(to))
     return `machine ${machine} is away: its musterd was stopped, or it shuts down`;
   const group = affinityGroupOf(model, unit, from);
