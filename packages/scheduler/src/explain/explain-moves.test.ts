@@ -17,3 +17,12 @@ test('a move to a machine that is down is refused with that reason', () => {
     /^machine m2 is down/,
   );
 });
+
+test('a move of a unit that is just starting says to try again', () => {
+  const cluster = new PlannedCluster().machine('m1').unit('a.service');
+  cluster.applyPlan();
+  cluster.machine('m2');
+  expect(createExplainer().move(cluster.snapshot(), 'a.service', 'm2')).toBe(
+    'a.service is being changed or moved; try again later',
+  );
+});

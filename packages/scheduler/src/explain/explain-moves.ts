@@ -152,6 +152,7 @@ export function explainMove(
     busy: movingUnits(model.snapshot),
     isTarget: (id) => id === machine,
   });
+  if (departure.type === 'waits') return `${departure.reason}; try again later`;
   if (departure.type !== 'goes') return departure.reason;
   const units = departure.group.map((each) => each.name);
   const move = { units, from: from.id, to: machine, order: departure.order };

@@ -4,7 +4,7 @@ import { CommandFailedError, InterruptedError } from '@muster/cli-base/args/erro
 import { isUnavailableError } from '@muster/cli-base/connection/api-errors';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { pollOperationOrThrow, waitStatusPrinter } from '@muster/cli-base/progress/poll-operation';
-import { progressText, unfinishedText } from './outcome.ts';
+import { failureText, progressText, unfinishedText } from './outcome.ts';
 import type { DataOutcome, DataRequest } from './outcome.ts';
 
 /** The leader applies --timeout too, and its verdict should come first. */
@@ -60,9 +60,9 @@ export async function followOperation(
   if (result === 'done') return { state, launched, revision };
   const end = `musterctl data cancel --force ${request.unit}`;
   if (phase !== 'over') terminal.printError(`warning: ${unfinishedText(request, launched, end)}`);
-  const why = (operation.error ?? '').split('\n').map(escapeControls).join('\n');
-  const error = isInterrupted ? new InterruptedError('interrupted') : new CommandFailedError(why);
   const isUndone = phase === 'over' && result !== 'abandoned' && operation.startFailed !== true;
+  const why = failureText(request, operation.error ?? '', isUndone);
+  const error = isInterrupted ? new InterruptedError('interrupted') : new CommandFailedError(why);
   return { state, launched: isUndone ? launched : [], revision, error };
 }
 

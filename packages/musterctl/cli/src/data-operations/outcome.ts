@@ -28,6 +28,14 @@ export function progressText({ kind, to, nameOf }: DataRequest, bytes: number): 
   return `${formatByteSize(bytes)} ${kind === 'move' ? `sent to ${nameOf(to)}` : 'written'}`;
 }
 
+/** @param isUndone - whether the operation has ended with the data where they were before */
+export function failureText({ kind, unit }: DataRequest, error: string, isUndone: boolean): string {
+  const lines = error.split('\n');
+  if (kind === 'move' && isUndone)
+    lines.push(`  ${unit} has not moved. "musterctl status" shows what to do if it is down.`);
+  return lines.map(escapeControls).join('\n');
+}
+
 /** @param endCommand - ends the operation without finishing it */
 export function unfinishedText(
   request: DataRequest,
