@@ -12,8 +12,12 @@ jest.setTimeout(240_000);
 let cluster: MaintainedServers;
 afterEach(() => cluster.down());
 
-/** Writes until etcd raises its alarm. With one key, all but the last value is history. */
-async function fill(keyOf: (i: number) => string, bytes = 200_000): Promise<void> {
+/**
+ * Writes until etcd raises its alarm. With one key, all but the last value is history.
+ * Larger values leave many free pages, and a different number on each member. One member can then
+ * be below 80 % of its quota, or have enough room after a defragmentation alone.
+ */
+async function fill(keyOf: (i: number) => string, bytes = 50_000): Promise<void> {
   for (let i = 0; ; i += 1) {
     const write = cluster.admin.store.txn({ success: [put(keyOf(i), 'x'.repeat(bytes))] });
     if ((await write.catch((error: unknown) => error)) instanceof StoreFullError) break;
@@ -68,8 +72,7 @@ test('one server frees it alone if the musterd of a second is stopped, and the t
 test('an etcd that is full of data says so, and recovers when some is removed', async () => {
   cluster = await MaintainedServers.up({ voters: 1, quotaBytes: 8 << 20 });
   const { store } = cluster.admin;
-  // Larger values can leave so many free pages that a defragmentation makes enough room.
-  await fill((i) => `/data/${i}`, 50_000);
+  await fill((i) => `/data/${i}`);
   const maintainer = cluster.maintain(cluster.server(1), { defragmentTimeoutMs: 500 });
   await until('it gives up', async () => JSON.stringify(await maintainer.plan()).includes('80 %'));
   const { gets } = await store.txn({ success: [get(prefixRange('/data/'))] });
