@@ -148,6 +148,15 @@ test.each<[string, Partial<ServerHealth>, Partial<ServerHealth>]>([
   ]);
 });
 
+test.each([
+  [0, 'It has nothing free'],
+  [100 * mebi, 'It has 100M free'],
+])('a server with %d bytes on its disk says: %s', async (freeBytes, text) => {
+  expect((await beside(reporting({ freeBytes }))).causes).toMatchObject([
+    { code: 'disk-low', why: expect.stringContaining(text) },
+  ]);
+});
+
 async function addStickyUnitOfDeadServer(unit: string, options = ''): Promise<void> {
   const file = `[Service]\nExecStart=/bin/db\nStateDirectory=db\n[X-Fleet]\nSticky=yes\n${options}`;
   const { store, units } = api.cluster;
