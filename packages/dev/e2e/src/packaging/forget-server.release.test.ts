@@ -17,6 +17,9 @@ test("a lost server is forgotten while etcd's write to it is blocked, and no uni
     sleeper('alone.service', `OnPartition=stop\nMachineID=${cluster.at(2).id}`),
   ]);
   const before = await cluster.running(['alone.service']);
+  // The kernel may have enlarged the stream's buffer, so that the writes below would fit into it.
+  const network = `--net=/proc/${(await lab.machine(1)).pid}/ns/net`;
+  await lab.net('nsenter', network, 'sysctl', '--write', 'net.ipv4.tcp_notsent_lowat=65536');
   await lab.kill(3);
   await untilText(() => lab.sh(1, `musterctl machine forget --yes ${name}`), /is removed/);
   // The removal of the member comes next. These writes fill the buffer of the stream to it.
