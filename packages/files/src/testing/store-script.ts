@@ -19,7 +19,7 @@ export function storeScript(body: string, folder: string): string {
     '--bundle',
     '--minify',
     '--platform=node',
-    '--target=node20',
+    '--target=node26',
     '--conditions=source',
   ];
   execFileSync(esbuild, [...args, '--log-level=warning', `--outfile=${script}`], {
