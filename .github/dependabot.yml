@@ -17,7 +17,7 @@ updates:
     ignore:
       - dependency-name: '@types/node'
         update-types: ['version-update:semver-major']
-      - dependency-name: commander
+      - dependency-name: cockatiel
         update-types: ['version-update:semver-major']
       - dependency-name: protobufjs
         update-types: ['version-update:semver-major']

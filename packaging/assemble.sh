@@ -1,7 +1,8 @@
 #!/bin/bash
 # assemble.sh DIR VERSION [MIRROR [debian-etcd]]: `musterctl setup` runs this on a bare Debian machine.
 # DIR has node.tgz, and gets muster.deb. The package has Node.js as a file of its own, because putting
-# the programs into it takes 930 MB of memory. Status 3 means that no source has the pinned etcd.
+# the programs into it takes more memory than a small machine has.
+# Status 3 means that no source has the pinned etcd.
 # shellcheck disable=SC2034 # tree.sh uses these variables.
 set -euo pipefail
 shopt -s inherit_errexit

@@ -20,7 +20,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v6
         with:
-          node-version: 24
+          node-version: 26
       # The tools count too, because they build the releases.
       - name: Audit the libraries and the tools
         run: npm audit --package-lock-only --include=dev

@@ -24,7 +24,7 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     # The build takes etcd from the Debian mirror that apt uses.
-    container: node:24-bookworm
+    container: node:26-bookworm
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v5

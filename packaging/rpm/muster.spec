@@ -13,7 +13,7 @@ License: Apache-2.0
 AutoReqProv: no
 # Distributions agree on the names of libraries, but not on those of their packages.
 Requires: libc.so.6(GLIBC_2.34)(64bit), libgcc_s.so.1()(64bit), libstdc++.so.6()(64bit)
-Requires: libnss_systemd.so.2()(64bit), systemd, (dbus or dbus-1)
+Requires: libatomic.so.1()(64bit), libnss_systemd.so.2()(64bit), systemd, (dbus or dbus-1)
 Requires(post): systemd, /usr/bin/systemd-sysusers, grep
 Requires(preun): systemd, coreutils, gawk, grep
 Recommends: /usr/bin/curl, ca-certificates, (iproute or iproute2)

@@ -1,35 +1,9 @@
-const asyncHooks = require('node:async_hooks');
 const path = require('node:path');
 const { constants, createContext } = require('node:vm');
 const { ModernFakeTimers } = require('@jest/fake-timers');
 const { ModuleMocker } = require('jest-mock');
 const { installCommonGlobals } = require('jest-util');
 const createLoader = require('./load-modules.cjs');
-
-const { AsyncLocalStorage } = asyncHooks;
-
-/**
- * jest keeps the running test in a new AsyncLocalStorage for each file, and never disables it. In
- * Node 20, each of them makes every later promise of the process slower. This replacement costs
- * nothing. It is enough while one test runs at a time, so do not use `test.concurrent`.
- */
-class SerialStorage {
-  #store;
-
-  getStore() {
-    return this.#store;
-  }
-
-  async run(store, callback) {
-    const outer = this.#store;
-    this.#store = store;
-    try {
-      return await callback();
-    } finally {
-      this.#store = outer;
-    }
-  }
-}
 
 /**
  * Creates the global object of this worker's tests. jest's environment `node` would wrap it in a
@@ -43,9 +17,6 @@ function createGlobal({ cacheDirectory, globals }) {
   // Node's own functions return these types, so `instanceof` needs Node's constructors.
   Object.assign(global, { global, ArrayBuffer, Uint8Array });
   global.requireFrom = createLoader(global, path.join(cacheDirectory, 'muster-modules'));
-  // Node 20 adds these two symbols only to its own context.
-  global.Symbol.dispose ??= Symbol.dispose;
-  global.Symbol.asyncDispose ??= Symbol.asyncDispose;
   installCommonGlobals(global, globals, 'off');
   return { global, baseProcess: global.process };
 }
@@ -74,15 +45,7 @@ module.exports = class SharedEnvironment {
     this.fakeTimersModern = new ModernFakeTimers({ config: projectConfig, global });
   }
 
-  async setup() {
-    // Node 24 refuses this, and keeps its own class.
-    Reflect.set(asyncHooks, 'AsyncLocalStorage', SerialStorage);
-  }
-
-  /** At the event `setup`, jest has loaded itself, but not yet the test file and its libraries. */
-  handleTestEvent({ name }) {
-    if (name === 'setup') Reflect.set(asyncHooks, 'AsyncLocalStorage', AsyncLocalStorage);
-  }
+  async setup() {}
 
   async teardown() {
     this.fakeTimersModern?.dispose();

@@ -34,7 +34,7 @@ check_kernel() {
 # Prints the real path of the running Node.js.
 check_node() {
   local node
-  node=$(command -v node) || die 'node is not in PATH; Node.js 20 or newer is needed'
+  node=$(command -v node) || die 'node is not in PATH; Node.js 26 or newer is needed'
   node=$(node -p process.execPath)
   printf '%s' "$node"
 }

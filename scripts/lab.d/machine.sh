@@ -79,9 +79,8 @@ machine_boot() {
     binds+=(--bind="$DATA/m$I:/var/lib/muster")
   fi
   # systemd 256 and later do not run with cgroups v1, which this system may have.
-  if [[ -n $SYSTEM ]]; then
-    environment+=(SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1)
-  elif [[ $NODE != "$NODE_INSIDE" ]]; then binds+=(--bind-ro="$NODE:$NODE_INSIDE"); fi
+  if [[ -n $SYSTEM ]]; then environment+=(SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=1); fi
+  if [[ $SYSTEM != bare-* && $NODE != "$NODE_INSIDE" ]]; then binds+=(--bind-ro="$NODE:$NODE_INSIDE"); fi
   # keepalived adds addresses, and nft adds rules.
   if [[ $SYSTEM == ha ]]; then binds+=(--capability=CAP_NET_ADMIN); fi
   # podman needs these system calls, a file system that is not an overlay, and the settings of the

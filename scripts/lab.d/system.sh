@@ -10,8 +10,8 @@ SYSTEM_HA_PACKAGES=(patroni python3-etcd postgresql keepalived restic curl iputi
 # Roots of other recipes may belong to other checkouts. They are removed after this many unused days.
 SYSTEM_UNUSED_DAYS=14
 
-# Prints the arguments of debootstrap. Node.js comes from the release, because this system's may
-# need other libraries. Bare systems have neither Node.js nor etcd: they are for testing packages.
+# Prints the arguments of debootstrap. The release's Node.js is for units, and libatomic1 for muster's
+# own. Bare systems have neither Node.js nor etcd: they are for testing packages.
 system_recipe() {
   if [[ $1 == ha ]]; then
     system_recipe trixie
@@ -19,16 +19,16 @@ system_recipe() {
     return
   fi
   if [[ $1 == bare-* ]]; then
-    printf '%s\n' --variant=minbase --include=systemd,systemd-sysv,dbus,libnss-systemd "${1#bare-}"
+    printf '%s\n' --variant=minbase --include=systemd,systemd-sysv,dbus,libnss-systemd,libatomic1 "${1#bare-}"
     return
   fi
   if [[ $1 == podman ]]; then
     printf '%s\n' --variant=minbase \
-      --include=systemd,systemd-sysv,dbus,libnss-systemd,dbus-user-session,libpam-systemd,nodejs,iproute2,procps,ca-certificates,podman,crun,netavark,aardvark-dns,catatonit,nftables,uidmap,busybox-static,docker-registry,haproxy,rsync,restic,e2fsprogs,sqlite3,wireguard-tools,wireguard-go trixie
+      --include=systemd,systemd-sysv,dbus,libnss-systemd,libatomic1,dbus-user-session,libpam-systemd,nodejs,iproute2,procps,ca-certificates,podman,crun,netavark,aardvark-dns,catatonit,nftables,uidmap,busybox-static,docker-registry,haproxy,rsync,restic,e2fsprogs,sqlite3,wireguard-tools,wireguard-go trixie
     return
   fi
   printf '%s\n' --variant=minbase \
-    --include=systemd,systemd-sysv,dbus,libnss-systemd,libpam-systemd,nodejs,etcd-server,iproute2,procps,ca-certificates,haproxy,pebble,nftables,rsync,wireguard-tools,wireguard-go "$1"
+    --include=systemd,systemd-sysv,dbus,libnss-systemd,libatomic1,libpam-systemd,nodejs,etcd-server,iproute2,procps,ca-certificates,haproxy,pebble,nftables,rsync,wireguard-tools,wireguard-go "$1"
 }
 
 # Prints the directory of a root. Its name depends on the recipe.

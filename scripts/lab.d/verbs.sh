@@ -108,7 +108,11 @@ lay_out() {
   node=$(check_node)
   node_inside=$node
   if [[ $node != /usr/* ]]; then node_inside=/usr/local/bin/node; fi
-  if [[ -n $SYSTEM ]]; then root=$(system_root "$SYSTEM") node_inside=/usr/bin/node; fi
+  if [[ -n $SYSTEM ]]; then root=$(system_root "$SYSTEM"); fi
+  # The release's Node.js is too old for muster, and this system's may need other libraries.
+  if [[ -n $SYSTEM && $SYSTEM != bare-* ]]; then
+    node=$("$REPO/scripts/package" --node)/node node_inside=/opt/node/bin/node
+  fi
   {
     printf 'INSIDE=%q SUBNET=%q\n' "$INSIDE" "$SUBNET"
     printf 'COUNT=%q ETCD_COUNT=%q MUSTERD=%q DIST=%q NODE=%q NODE_INSIDE=%q\n' \

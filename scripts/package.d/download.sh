@@ -1,4 +1,4 @@
-# The cache of downloads, and the packages of npm in it: Node.js and postject.
+# The cache of downloads, and the Node.js from npm in it.
 # shellcheck shell=bash
 
 CACHE=${XDG_CACHE_HOME:-$HOME/.cache}/muster-package

@@ -1,14 +1,12 @@
-// inject.mjs EXECUTABLE ARCH DIST POSTJECT: puts the programs in DIST into EXECUTABLE, which is a
-// copy of Node.js for ARCH. This script has to be run by the same version of Node.js.
+// inject.mjs NODE ARCH DIST OUTPUT: writes a copy of NODE, a Node.js for ARCH, that contains the
+// programs in DIST. This script has to be run by the same version of Node.js.
 import { execFileSync } from 'node:child_process';
 import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import path from 'node:path';
 import { brotliCompressSync } from 'node:zlib';
 import { createCodeCache } from '../build/code-cache.mjs';
 
-const [executable, arch, dist, postject] = process.argv.slice(2);
-const { inject } = createRequire(import.meta.url)(postject);
+const [executable, arch, dist, output] = process.argv.slice(2);
 
 // Paths become part of the executable, so they are relative.
 process.chdir(dist);
@@ -40,9 +38,6 @@ for (const program of ['musterctl', 'musterd']) {
   addAsset(`${program}.cache`, isCached ? createCodeCache(source) : '');
 }
 
-const config = { main: 'main.cjs', output: 'blob', disableExperimentalSEAWarning: true, assets };
+const config = { main: 'main.cjs', executable, output, disableExperimentalSEAWarning: true, assets };
 writeFileSync('sea.json', JSON.stringify(config));
-execFileSync(process.execPath, ['--experimental-sea-config', 'sea.json']);
-await inject(executable, 'NODE_SEA_BLOB', readFileSync('blob'), {
-  sentinelFuse: 'NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2',
-});
+execFileSync(process.execPath, ['--build-sea', 'sea.json']);

@@ -7,7 +7,7 @@ const ofMusterctl = allPackages
   .map(({ name }) => name);
 const musterd = productSources.filter(({ packageName }) => !ofMusterctl.includes(packageName));
 
-// With Node 20 it leaks memory, and loses a source from AbortSignal.timeout at a garbage collection.
+// AbortSignal.any leaks memory if its result keeps a listener and a source lives on.
 test('musterd uses linkSignals, not AbortSignal.any', () => {
   expect(filesWith(/AbortSignal\.any\(/, musterd)).toEqual([]);
 });

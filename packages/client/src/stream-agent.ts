@@ -55,7 +55,7 @@ export class DialerHttpAgent {
     };
     this.http.reuseSocket = (stream, request) => {
       this.#endIdle(stream);
-      // This removes the listeners of an idle connection, which would close it in Node 22 and later.
+      // This removes the listeners of an idle connection, which would close it.
       reuseSocket(stream, request);
     };
   }

@@ -5,9 +5,7 @@ declare global {
   type Algorithm = webcrypto.Algorithm;
   type AlgorithmIdentifier = webcrypto.AlgorithmIdentifier;
   type AuthenticationExtensionsPRFValues = unknown;
-  type BufferSource = webcrypto.BufferSource;
-  type Crypto = webcrypto.Crypto;
-  type CryptoKey = webcrypto.CryptoKey;
+  type BufferSource = NodeJS.BufferSource;
   type CryptoKeyPair = webcrypto.CryptoKeyPair;
   type EcKeyGenParams = webcrypto.EcKeyGenParams;
   type EcKeyImportParams = webcrypto.EcKeyImportParams;

@@ -143,7 +143,7 @@ export class CheckpointCache {
     if (checkpoint.acceptedAt !== undefined) return checkpoint;
     const before = this.#checkpoints.get(checkpoint.unit);
     const acceptedAt = before === undefined ? this.#acceptedAt : before.acceptedAt;
-    return acceptedAt === undefined ? checkpoint : Object.assign({}, checkpoint, { acceptedAt });
+    return acceptedAt === undefined ? checkpoint : { ...checkpoint, acceptedAt };
   }
 
   #withPort(checkpoint: UnitCheckpoint): UnitCheckpoint {
@@ -155,7 +155,7 @@ export class CheckpointCache {
 
   #withNote(checkpoint: UnitCheckpoint): UnitCheckpoint {
     const note = this.#notes.get(checkpoint.unit);
-    return note === undefined ? checkpoint : Object.assign({}, checkpoint, { note });
+    return note === undefined ? checkpoint : { ...checkpoint, note };
   }
 
   async #write(checkpoint: UnitCheckpoint): Promise<void> {

@@ -353,8 +353,7 @@ export function checkpointBeforeJob(
     return { ...previous, ...pending };
   // With an empty hash, the next musterd reloads systemd after a crash.
   const untouched = { answers: 0, hash: '', desiredState: 'loaded', wasStarted: false } as const;
-  // On Node 20, Object.assign is much faster than a spread that adds fields.
-  return Object.assign({}, task.checkpoint, untouched, pending);
+  return { ...task.checkpoint, ...untouched, ...pending };
 }
 
 /** A released unit may run on, but is never started. Only the checkpoint is updated. */

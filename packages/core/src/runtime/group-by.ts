@@ -1,6 +1,6 @@
 export type NonEmptyArray<T> = [T, ...T[]];
 
-/** Like `Map.groupBy`, which Node 20 and older browsers lack. */
+/** Like `Map.groupBy`, but its type says that no group is empty. */
 export function groupBy<T, Key>(
   items: Iterable<T>,
   keyOf: (item: T) => Key,

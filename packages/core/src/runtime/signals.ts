@@ -6,8 +6,7 @@ interface LinkedSignal {
 
 /**
  * Returns a signal that aborts with the first of `signals`, and with its reason. Use it in place of
- * AbortSignal.any, which on Node 20.20 leaks 3 kB for each call if a source lives on, and lets the
- * garbage collector remove a source made by AbortSignal.timeout.
+ * AbortSignal.any, whose result stays in memory as long as it has a listener and a source lives on.
  */
 export function linkSignals(signals: readonly (AbortSignal | undefined)[]): LinkedSignal {
   const controller = new AbortController();

@@ -27,7 +27,7 @@ export async function withTimeout<T>(
   }
 }
 
-/** Avoids an AbortController, which takes 70 µs with Node 20. Each call to etcd comes this way. */
+/** Avoids the cost of an AbortController, because each call to etcd comes this way. */
 function withRealTimeout<T>(work: Promise<T>, ms: number): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const timer = setTimeout(resolve, validDelay(ms), null);

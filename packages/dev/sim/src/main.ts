@@ -93,7 +93,7 @@ async function runInWorkers(
 
 function serve(options: Arguments): void {
   process.on('message', (request: Request) => {
-    if (request === 'end') return process.disconnect();
+    if (request === 'end') return process.disconnect?.();
     runSeed(request, options).then(
       (outcome) => process.send?.(outcome),
       (error: unknown) => {

@@ -87,7 +87,7 @@ export class DiskIoThread {
       worker.unref();
       this.#idleTimer?.refresh();
     });
-    worker.on('error', (error) => this.#forget(worker, error));
+    worker.on('error', (error: Error) => this.#forget(worker, error));
     worker.on('exit', () => this.#forget(worker, new Error('the thread of the store has ended')));
     return worker;
   }

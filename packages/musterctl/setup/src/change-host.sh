@@ -60,6 +60,8 @@ clean_up_installation() {
 assemble_package() {
   local version=$1 mirror=$2 fallback=$3
   local source=$work_directory/source
+  # assemble.sh runs Node.js, which needs this library.
+  apt_install -q --mark-auto --no-upgrade -- libatomic1
   report_progress "assembling muster's package"
   mkdir "$source"
   tar -xzmf "$source.tgz" -C "$source" --no-same-owner

@@ -11,10 +11,9 @@ interface Credentials {
 }
 
 /**
- * Lets a client connect to `https://` and an IP address on Node 26. grpc-js uses the address as TLS
- * server name, which RFC 6066 forbids. Node 26 refuses that; older versions only warn. Without a
- * server name, Node verifies the certificate against the address that it connects to, which is the
- * same.
+ * Lets a client connect to `https://` and an IP address. grpc-js uses the address as TLS server
+ * name, which RFC 6066 forbids and Node refuses. Without a server name, Node verifies the certificate
+ * against the address that it connects to, which is the same.
  * @throws {Error} The internals of etcd3 or grpc-js differ from those known here.
  */
 export function disableSniForIps(client: Etcd3): void {

@@ -29,8 +29,6 @@ afterAll(async () => {
 
 const read = { success: [get(singleKeyRange('/a'))] };
 
-// Node 26 refuses an IP address as server name, and older versions only warn. To test both, run
-// this with `node@26` from npm too.
 test('a client connects to https and an IP address without sending the address as server name', async () => {
   const warnings: string[] = [];
   const listen = (warning: Error): void => void warnings.push(warning.message);

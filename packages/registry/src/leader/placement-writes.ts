@@ -30,8 +30,7 @@ export function placementWrite(
     ...(pin === undefined ? [] : [putOrRemovePin(keys.home(unit), pin, nonce)]),
     ...(runs === undefined ? [] : [put(keys.runs(unit), encodeRuns(runs, nonce))]),
     ...change.assign.map((assignment): Put => {
-      // `Object.assign` is used because a field after a spread is ten times slower on Node 20.
-      const value = encodeAssignment(Object.assign({}, assignment, { at }), nonce);
+      const value = encodeAssignment({ ...assignment, at }, nonce);
       return put(keys.assignment(assignment.machine, unit), value);
     }),
     ...change.withdraw.map(({ machine }) => remove(keys.assignment(machine, unit))),

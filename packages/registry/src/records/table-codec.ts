@@ -7,7 +7,7 @@ import type { FieldReaderTable } from './fields.ts';
 /** The fields of a record that its value holds. The others come from its key and from etcd. */
 type Value<T, KeyField extends keyof T = never> = Omit<T, KeyField | 'modRevision'>;
 
-interface Encoders<T, KeyField extends keyof T = never> {
+export interface Encoders<T, KeyField extends keyof T = never> {
   /** @param nonce - lets the writer recognize its own write if the response was lost */
   readonly encode: (record: Value<T, KeyField> & Partial<T>, nonce: string) => string;
   readonly encodeWithoutNonce: (record: Value<T, KeyField> & Partial<T>) => string;

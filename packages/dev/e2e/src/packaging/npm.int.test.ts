@@ -1,7 +1,6 @@
 // needs: libdeflate commit:8d2aef9dd
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname } from 'node:path';
 import { builds, repository, sh, version } from '@muster/lab/packages';
 import { deadLinksBelow } from './shipped-manual.ts';
 
@@ -91,9 +90,7 @@ for (const major of builds === undefined ? [] : [10, 11, 12]) {
         `${trust} npm install --prefix tool npm@${major}; git clone -q '${repository}' clone`,
         scratch,
       );
-      // npm 12 does not run on Node.js 20.
-      const node = major < 12 ? dirname(process.execPath) : await sh('scripts/package --node');
-      variables = `${trust} PATH=${scratch}/tool/node_modules/.bin:${node}:$PATH`;
+      variables = `${trust} PATH=${scratch}/tool/node_modules/.bin:$PATH`;
       npm = `${variables} npm`;
     });
 

@@ -39,10 +39,13 @@ export class Laptop {
     await sh(`chmod 755 .; mkdir -p home/bin; ssh-keygen -qt ed25519 -N '' -f home/key`, directory);
     const up = async (): Promise<void> => {
       await lab.up(machines, { system, etcd: 0, netAdmin: true, storage, binds: [directory] });
+      // The lab adds this library for `dpkg --install`. A minimal Debian lacks it.
+      if (system.startsWith('bare-'))
+        for (let each = 1; each <= machines; each++) await lab.sh(each, 'dpkg --purge libatomic1');
       await mirrorDebian(
         lab,
         directory,
-        `openssh-server sudo haproxy nftables rsync curl ca-certificates iproute2 ${packages}`,
+        `openssh-server sudo haproxy nftables rsync curl ca-certificates iproute2 libatomic1 ${packages}`,
         otherRelease,
       );
       await Promise.all(

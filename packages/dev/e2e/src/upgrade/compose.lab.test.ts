@@ -9,7 +9,8 @@ jest.setTimeout(600_000);
 
 const lab = new Lab(testLabName('upc'));
 const sh = (command: string): Promise<string> => lab.sh(1, command);
-const ctl = (args: string): Promise<string> => sh(`node ${currentBuild}/musterctl.cjs ${args}`);
+const node = '/opt/node/bin/node';
+const ctl = (args: string): Promise<string> => sh(`${node} ${currentBuild}/musterctl.cjs ${args}`);
 const inside = (command: string): Promise<string> =>
   sh(`podman exec systemd-shop-db sh -c '${command}'`);
 const compose = `name: shop
@@ -47,7 +48,7 @@ test('a Compose project of 0.4.0 keeps its volumes and secrets through an apply 
   const invocation = await sh('systemctl show -P InvocationID shop-db');
 
   await putFiles(lab, 1, {
-    '/etc/systemd/system/musterd.service.d/zz-upgrade.conf': `[Service]\nExecStart=\nExecStart=/usr/bin/node ${currentBuild}/musterd.cjs\n`,
+    '/etc/systemd/system/musterd.service.d/zz-upgrade.conf': `[Service]\nExecStart=\nExecStart=${node} ${currentBuild}/musterd.cjs\n`,
     // In a new project, this file would have the folder shipped.
     '/srv/shop/conf/app.conf': '',
   });
