@@ -38,6 +38,12 @@ for (const program of ['musterctl', 'musterd']) {
   addAsset(`${program}.cache`, isCached ? createCodeCache(source) : '');
 }
 
-const config = { main: 'main.cjs', executable, output, disableExperimentalSEAWarning: true, assets };
+const config = {
+  main: 'main.cjs',
+  executable,
+  output,
+  disableExperimentalSEAWarning: true,
+  assets,
+};
 writeFileSync('sea.json', JSON.stringify(config));
 execFileSync(process.execPath, ['--build-sea', 'sea.json']);

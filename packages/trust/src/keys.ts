@@ -13,7 +13,7 @@ export function createKey(): string {
 }
 
 /** Returns the public key (SPKI, DER) of a private key or a certificate. */
-export function publicKeyOf(pem: string): Buffer {
+export function publicKeyOf(pem: string): Buffer<ArrayBuffer> {
   return nodeCrypto().createPublicKey(pem).export({ type: 'spki', format: 'der' });
 }
 

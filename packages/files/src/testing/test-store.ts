@@ -124,7 +124,6 @@ function fileEntry(path: string, content: Buffer, isExecutable: boolean): Manife
 }
 
 export function gate(): { readonly opened: Promise<void>; readonly open: () => void } {
-  let open = ignore;
-  const opened = new Promise<void>((resolve) => (open = resolve));
+  const { promise: opened, resolve: open } = Promise.withResolvers<void>();
   return { opened, open };
 }

@@ -209,15 +209,6 @@ test('a build of Next.js without a standalone server names the remedies', async 
 describe('[nightly] with other tools', () => {
   const berry = 'YARN_NODE_LINKER=node-modules npx --yes --package @yarnpkg/cli-dist@4 yarn';
 
-  // A new project pins Node.js 24, and pnpm 11 does not run on Node.js 20.
-  beforeEach(async () => {
-    const node = `node-linux-${process.arch}`;
-    await sh(
-      `npm install --prefix . --no-audit --no-fund ${node}@24; ln -sfn node_modules/${node} my-app-node`,
-      'srv',
-    );
-  });
-
   const yarn1 = 'npx --yes yarn@1 install --registry "$(npm config get registry)"';
   const pnpm11 = { devEngines: { packageManager: { name: 'pnpm', version: '^11.0.0' } } };
 
@@ -227,11 +218,7 @@ describe('[nightly] with other tools', () => {
     ['npm 10', 'npx --yes npm@10 install', { engines: { npm: '10.x' } }],
     ['yarn 3', `${berry.replace('@4', '@3')} install --no-immutable; rm -r .yarn`, {}],
     ['pnpm 10', 'npx --yes pnpm@10 install', { engines: { pnpm: '>=10' } }],
-    [
-      'pnpm 11',
-      '(cd ..; PATH=$PWD/srv/my-app-node/bin:$PATH npx --yes pnpm@11 --dir sources install)',
-      pnpm11,
-    ],
+    ['pnpm 11', 'npx --yes pnpm@11 install', pnpm11],
     ['pnpm 12', 'npx --yes pnpm@12 install', { engines: { pnpm: '>=12.1' } }],
     ['yarn 1', yarn1, { volta: { yarn: '1.22.22' } }],
     ['yarn 4', `${berry} install --no-immutable; rm -r .yarn`, {}],

@@ -46,7 +46,7 @@ export function findExistingRequest(): ApplicationRequest | null {
 
 /** The files keep their own pin, so this plans with one that needs no download, and drops its notes. */
 async function plan(request: ApplicationRequest, force: boolean, terminal: Terminal) {
-  const node = '24';
+  const node = '26';
   const project = await planApplicationProject({ ...request, node, force }, terminal);
   if (!project.template.parts.includes('node-build')) return project;
   return { ...project, notes: without(project.notes, (await chooseNodePin(node, terminal)).notes) };

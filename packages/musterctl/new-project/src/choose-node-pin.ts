@@ -10,7 +10,6 @@ import {
   findPinnedPackages,
   isPastEndOfLife,
   knownNodePin,
-  needsLibatomic,
   nodeVersionOf,
   replacePin,
   versionNumbers,
@@ -109,7 +108,7 @@ export async function chooseNodePin(
   let pin = knownNodePin(range);
   if (pin === null) {
     terminal.printError(
-      `${origin} asks for Node.js ${range}, which is downloaded for its checksums. "--node 24" needs no download.`,
+      `${origin} asks for Node.js ${range}, which is downloaded for its checksums. "--node 26" needs no download.`,
     );
     pin = await downloadNodePin(range, [], terminal);
   }
@@ -153,7 +152,6 @@ export async function updateNodePin(
   return [
     `Pinned ${runtime}, in place of Node.js ${nodeVersionOf(old)}:`,
     ...changed.map(([path]) => `  ${path}`),
-    ...(needsLibatomic(version) ? ['It needs: musterctl setup HOST... --install libatomic1'] : []),
     'Deploy that with "musterctl apply units".',
     ...versionWarnings(version),
   ];
@@ -166,7 +164,7 @@ function versionWarnings(version: string): string[] {
     warnings.push(`Warning: ${wanted.origin} asks for Node.js ${wanted.range}, not ${version}.`);
   if (isPastEndOfLife(version)) {
     warnings.push(
-      `Warning: Node.js ${version} gets no more security fixes. Move on with "musterctl new node --update --node 24".`,
+      `Warning: Node.js ${version} gets no more security fixes. Move on with "musterctl new node --update --node 26".`,
     );
   }
   return warnings;

@@ -24,6 +24,11 @@ export const nodePackages = new Map([
  */
 const knownNodes = [
   [
+    '26.15.1',
+    '0a2a8cf5423a174f6b6832fcfae65de4b15e2d332a35f1e79891205103406807',
+    '83c9e67fd4f50c9e8b19799edd37ed43377b432fcc9f876820c8842706cc4c6c',
+  ],
+  [
     '24.24.0',
     '8a6cee38d46f52e673962ecf1c941e0a109dc083899f917d05f78ad0aa98e6a6',
     '0d3ea9c292fb3bb66eac4ab36ae3faf70f195c352874fff273b9cbaa8f91cdf8',
@@ -32,11 +37,6 @@ const knownNodes = [
     '22.24.0',
     '07ebc87361493759de7fe96cffa882d47ac62570085e912c6e6bda3ac66a7411',
     '8958ec916c5bdc12d604382e044aaae76c174ce5bf4daf7774f09790f211dcca',
-  ],
-  [
-    '26.15.1',
-    '0a2a8cf5423a174f6b6832fcfae65de4b15e2d332a35f1e79891205103406807',
-    '83c9e67fd4f50c9e8b19799edd37ed43377b432fcc9f876820c8842706cc4c6c',
   ],
   [
     '20.20.2',
@@ -104,11 +104,6 @@ export function nodeVersionOf(pin: NodePin): string | undefined {
 export function isPastEndOfLife(version: string): boolean {
   const [major = 0] = versionNumbers(version);
   return major <= 21 || major === 23 || major === 25;
-}
-
-/** From version 25 on, Node.js needs this library, which a minimal Debian lacks. */
-export function needsLibatomic(version: string): boolean {
-  return isInVersionRange(versionNumbers(version), '>=25');
 }
 
 export function tarballUrl({ name, version }: Omit<PinnedPackage, 'sha256'>): string {

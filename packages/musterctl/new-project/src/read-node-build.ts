@@ -7,7 +7,7 @@ import { readIfPresent, readPackageJson } from './application-files.ts';
 import type { Application, Choices, PackageJson } from './application-files.ts';
 import { chooseNodePin } from './choose-node-pin.ts';
 import { findNodeFramework } from './find-framework.ts';
-import { needsLibatomic, nodeVersionOf, pinnedFileSources } from './node-pin.ts';
+import { pinnedFileSources } from './node-pin.ts';
 import { assertKnownManager, managersCalledBy } from './package-managers.ts';
 import { expandScripts, scriptCalledBy } from './package-scripts.ts';
 import { findWorkspace } from './workspace.ts';
@@ -69,8 +69,7 @@ export async function readNodeBuild(
     root: posix.join('..', top),
     member: member && `/${member}`,
   };
-  const packages = needsLibatomic(nodeVersionOf(pin) ?? '') ? ['libatomic1'] : [];
-  return { values, parts: ['node-build'], packages, notes, warnings };
+  return { values, parts: ['node-build'], packages: [], notes, warnings };
 }
 
 const placeholderUrl = 'DATABASE_URL=${DATABASE_URL:-postgres://build@database.invalid/build}';

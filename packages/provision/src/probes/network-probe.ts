@@ -84,8 +84,7 @@ async function probeOnce(
   { address, timeoutMs, route }: Target,
   signal: AbortSignal,
 ): Promise<ProbeResult> {
-  let end: (answer: Answer) => void = () => undefined;
-  const promise = new Promise<Answer>((resolve) => (end = resolve));
+  const { promise, resolve: end } = Promise.withResolvers<Answer>();
   const timeOut = (): void => end(failed('timeout', timeoutMessage(timeoutMs)));
   let timer = setTimeout(timeOut, timeoutMs);
   const connection =

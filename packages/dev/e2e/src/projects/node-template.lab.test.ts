@@ -63,7 +63,7 @@ test('a fresh application is built, migrated and served on the pinned Node.js', 
   await musterctl(`new node --project shop --host shop.test --migrate 'npm run migrate'`);
   expect(await musterctl('apply --yes units')).not.toContain('This computer downloads');
 
-  expect(pinnedVersion()).toMatch(/^24\./);
+  expect(pinnedVersion()).toMatch(/^26\./);
   expect(await page()).toBe(`first v${pinnedVersion()} 1000`);
   expect(await lab.sh(1, 'journalctl -u shop-migrate')).toContain(
     `migrated by v${pinnedVersion()}`,

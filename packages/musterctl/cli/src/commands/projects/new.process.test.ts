@@ -199,12 +199,12 @@ test("the database's secret has its parts, and the variables that the user adds"
 });
 
 test.each([
-  [{}, '', '24'],
-  [{ 'package.json': '{ "engines": { "node": ">=18" } }' }, '', '24'],
+  [{}, '', '26'],
+  [{ 'package.json': '{ "engines": { "node": ">=18" } }' }, '', '26'],
   [{ 'package.json': '{ "engines": { "node": "^20 || ^22" } }' }, '', '22'],
   [{ '.nvmrc': 'v20\r\n', 'package.json': '{ "engines": { "node": ">=18" } }' }, '', '20'],
   [{ '.nvmrc': '# for CI\nlts/Jod' }, '', '22'],
-  [{ '.node-version': '20' }, ' --node 26', '26'],
+  [{ '.node-version': '20' }, ' --node 24', '24'],
 ])(
   'with %j and the options "%s", all units and the build pin Node.js %s',
   async (files, options, major) => {
@@ -221,7 +221,7 @@ test.each([
     expect(read('units/shop-web@.service')).toContain(
       'ExecStart=/srv/shop-node/bin/node server.js',
     );
-    expect(/--install (.*)/.exec(out)?.[1]).toBe(major === '26' ? 'libatomic1' : undefined);
+    expect(out).not.toContain('--install');
   },
 );
 

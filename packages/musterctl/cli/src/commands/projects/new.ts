@@ -88,7 +88,7 @@ export function defineNewVerb(verb: Command, context: CommandContext): void {
     )
     .option(
       '--node <version>',
-      'the Node.js to pin (default: that of .nvmrc or engines, or 24)',
+      'the Node.js to pin (default: that of .nvmrc or engines, or 26)',
       parseNode,
     )
     .option('--dockerfile <path>', 'for container: the Dockerfile to build', parseDockerfilePath)
