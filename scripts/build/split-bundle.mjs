@@ -156,7 +156,7 @@ const lateBuiltins = {
   name: 'late-builtins',
   setup(bundle) {
     bundle.onResolve({ filter: /^(?:node:|[a-z_]+$)/ }, ({ path: name, kind }) => {
-      // tar imports some of them without `node:`.
+      // Libraries import some of them without `node:`.
       if (!isBuiltin(name)) return null;
       // commander requires child_process for a feature that musterctl does not use.
       const isLate = kind !== 'require-call' || name === 'node:child_process';

@@ -32,7 +32,7 @@ export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   client: { packages: `${core} protocol trust` },
   files: { packages: core, libraries: 'ignore tar/*' },
   builds: { packages: `${core} client protocol` },
-  'cluster-backup': { packages: `${core} files`, libraries: 'age-encryption tar/header' },
+  'cluster-backup': { packages: `${core} files`, libraries: 'age-encryption tar/core/raw' },
   data: { packages: `${core} agent client protocol systemd` },
 
   // The rest of musterd. Only daemon imports api: the other packages call control directly.

@@ -99,6 +99,7 @@ test.each([
   ['a read', 3_600_000, 2, read],
 ])('%s after a pause of %i ms leaves %i connections used', async (_, ms, count, step) => {
   await read();
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- the code reads the time of the process
   jest.spyOn(Date, 'now').mockReturnValue(Date.now() + ms);
   await step();
   expect(sockets).toHaveLength(count);

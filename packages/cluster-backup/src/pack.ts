@@ -4,7 +4,7 @@ import { createGzip } from 'node:zlib';
 import { buildSelection } from '@muster/core/files';
 import type { Manifest, FileSelection, GzipLevel } from '@muster/core/files';
 import { inflate } from '@muster/files';
-import { Header } from 'tar/header';
+import { Header } from 'tar/core/raw';
 import {
   archiveEntryNames,
   checksumLine,

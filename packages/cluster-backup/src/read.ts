@@ -7,7 +7,7 @@ import { createGunzip } from 'node:zlib';
 import { InvalidInputError, messageOf, MusterError, tryOrNull } from '@muster/core';
 import { parseManifest, bundleLimits } from '@muster/core/files';
 import type { Digest, Manifest } from '@muster/core/files';
-import { Header } from 'tar/header';
+import { Header } from 'tar/core/raw';
 import { decryptBackup, isAgeEncrypted } from './age.ts';
 import { ByteReader } from './byte-reader.ts';
 import {

@@ -3,7 +3,7 @@ import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from '
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { generateHybridIdentity, generateIdentity, identityToRecipient } from 'age-encryption';
-import { Header } from 'tar/header';
+import { Header } from 'tar/core/raw';
 import { chunksOf, collect, digestAt, noise } from '../../files/src/testing/test-store.ts';
 import { bundleOf, useStores } from '../../files/src/testing/test-store.ts';
 import { checkBackup, verifySnapshotStream, createBackupEncryption } from './index.ts';

@@ -32,7 +32,9 @@ beforeEach(async () => {
       network.watches += 1;
       return direct.watch(ranges, {
         ...listener,
-        events: (...batch) => void (network.losesEvents || listener.events(...batch)),
+        events: (...batch) => {
+          if (!network.losesEvents) listener.events(...batch);
+        },
       });
     },
   };

@@ -48,7 +48,9 @@ export function projectRegistry(
       );
       return Math.max(0, ...found.map(({ modRevision }) => modRevision));
     },
-    storeFiles: async (files) => void (await writes.plain(unitFileWrites(keys, files))),
+    storeFiles: async (files) => {
+      await writes.plain(unitFileWrites(keys, files));
+    },
     switchTo: async (change, claim) =>
       revisionOf(
         await writes.ofUnits([activateRevisionWrite(keys, change)], claim, change.passesHold),
@@ -64,8 +66,9 @@ export function projectRegistry(
       });
       return new Map(entries);
     },
-    forgetUnits: async (names) =>
-      void (await writes.plain(names.map((name) => forgetUnitWrite(keys, name)))),
+    forgetUnits: async (names) => {
+      await writes.plain(names.map((name) => forgetUnitWrite(keys, name)));
+    },
     writeAttempt: async (project, expect, attempt) =>
       revisionOf(
         await writes.plain([recordWrite(keys.attempt(project), expect, attempt, encodeAttempt)]),

@@ -58,7 +58,9 @@ export function createServerHealth(context: Context): ServerHealthComponent {
   const repeat = (pass: () => Promise<unknown>): ReconcileLoop =>
     new ReconcileLoop({
       clock,
-      pass: async () => void (await pass()),
+      pass: async () => {
+        await pass();
+      },
       resyncMs: checkEveryMs,
       maxBackoffMs: checkEveryMs,
       // The usual cause is an outage of etcd, which is logged elsewhere.

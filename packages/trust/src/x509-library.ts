@@ -1,6 +1,5 @@
 /* The index must not export from this file: other packages lack the library's global types. */
 
-import type { webcrypto } from 'node:crypto';
 import type * as X509 from '@peculiar/x509';
 import { nodeCrypto, publicKeyOf } from './keys.ts';
 
@@ -13,9 +12,9 @@ export function loadX509(): typeof X509 {
   return require('@peculiar/x509');
 }
 
-export async function importKeys(key: string): Promise<webcrypto.CryptoKeyPair> {
-  const { subtle, createPrivateKey } = nodeCrypto();
-  const der = createPrivateKey(key).export({ type: 'pkcs8', format: 'der' });
+export async function importKeys(key: string): Promise<CryptoKeyPair> {
+  const { subtle } = crypto;
+  const der = nodeCrypto().createPrivateKey(key).export({ type: 'pkcs8', format: 'der' });
   return {
     privateKey: await subtle.importKey('pkcs8', der, ecdsaP256, false, ['sign']),
     publicKey: await subtle.importKey('spki', publicKeyOf(key), ecdsaP256, true, ['verify']),

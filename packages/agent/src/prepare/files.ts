@@ -52,7 +52,9 @@ export function fileBundleProvider(
     needForWritten: ({ unit }) => {
       const used = writtenBundles(unit, options);
       if (used.length === 0) return null;
-      return async (attempt) => void (await fetchAll(new Map(used), attempt, { bundles, clock }));
+      return async (attempt) => {
+        await fetchAll(new Map(used), attempt, { bundles, clock });
+      };
     },
   };
 }

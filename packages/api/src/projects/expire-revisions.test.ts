@@ -109,6 +109,7 @@ test('bundles that no revision names go first, except that of an upload under wa
 test('an undo that has stored its files, but not its revision, is refused if that expires', async () => {
   const digests = await deploy('shop', 4);
   const { projects } = api.cluster.units;
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   jest.spyOn(projects, 'storeFiles').mockImplementationOnce(async () => {
     const project = await projectOf('shop');
     await projects.expire(project, [1], { by: 'ada' });
@@ -122,6 +123,7 @@ test('an undo that has stored its files, but not its revision, is refused if tha
 test('an apply keeps an old bundle from the moment at which it has stored its files', async () => {
   const [oldest = ''] = await deploy('shop', 4);
   const file = [...(await snapshot()).files.values()].find((text) => text.includes(oldest)) ?? '';
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   jest.spyOn(api.cluster.units.projects, 'storeFiles').mockImplementationOnce(async () => {
     expect(await expire(null)).toEqual(['shop 2']);
   });

@@ -171,6 +171,7 @@ test.each([
   await expect(client.writeUnits([container('a', '1')])).rejects.toThrow(`${what}1, like one`);
   const { projects } = fixture.cluster.units;
   const switchTo = projects.switchTo.bind(projects);
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   jest.spyOn(projects, 'switchTo').mockImplementationOnce(async (...args) => {
     await rival('two', '2');
     return switchTo(...args);

@@ -47,7 +47,9 @@ export function serverBuilderHost(context: ControlContext, caller: BuildCaller):
       signal.throwIfAborted();
       return open({ ...request, bootId });
     },
-    destroyUnit: async (unit) => void (await destroyUnits(units, [unit], origin())),
+    destroyUnit: async (unit) => {
+      await destroyUnits(units, [unit], origin());
+    },
   };
 }
 

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import type { ReadEntry } from 'tar/read-entry';
+import type { EntryData } from 'tar/core/raw';
 import { formatBytes } from '@muster/core';
 import { bundleLimits } from '@muster/core/files';
 import { emptySourceEntry, ignoreFileName, maxIgnoreFileBytes } from './listing.ts';
@@ -31,7 +31,7 @@ interface ArchiveLimits {
 /** An archive entry, with the offset of its content in the spool file. */
 type Member = FileSourceEntry & { readonly offset: number };
 
-const types: Readonly<Partial<Record<ReadEntry['type'], FileSourceEntry['type']>>> = {
+const types: Readonly<Partial<Record<EntryData['type'], FileSourceEntry['type']>>> = {
   File: 'file',
   OldFile: 'file',
   ContiguousFile: 'file',
@@ -101,7 +101,7 @@ class Members {
     this.#limits = limits;
   }
 
-  add(entry: ReadEntry, offset: number): void {
+  add(entry: EntryData, offset: number): void {
     const path = this.#pathOf(entry.path);
     const member = { ...this.#describe(entry, offset), path };
     const missing: string[] = [];
@@ -138,7 +138,7 @@ class Members {
     return members;
   }
 
-  #describe(entry: ReadEntry, offset: number): Member {
+  #describe(entry: EntryData, offset: number): Member {
     const { path, size, mode = 0, linkpath = '' } = entry;
     const type = types[entry.type];
     if (type === 'file') {

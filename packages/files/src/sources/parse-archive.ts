@@ -1,8 +1,9 @@
 import { pipeline } from 'node:stream';
 import { createGunzip } from 'node:zlib';
-import { Parser } from 'tar/parse';
-import type { ReadEntry } from 'tar/read-entry';
+import { Header, Parser, Pax } from 'tar/core/raw';
+import type { EntryData } from 'tar/core/raw';
 import { formatBytes, errorCodeOf } from '@muster/core';
+import { isUtf8Name } from './listing.ts';
 import { FileSourceError, tooLargeError } from './source-errors.ts';
 
 export type ByteChunks = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
@@ -12,7 +13,7 @@ interface Handlers {
   readonly label: string;
   /** The limit for the sizes of all files. */
   readonly maxBytes: number;
-  readonly onEntry: (entry: ReadEntry) => void;
+  readonly onEntry: (entry: EntryData) => void;
   /** Receives a chunk of the content of the latest entry. */
   readonly onContent: (piece: Uint8Array) => void;
   readonly onProgress: (bytes: number) => void;
@@ -20,6 +21,7 @@ interface Handlers {
 
 const blockBytes = 512;
 const maxMetaBytes = 1024 ** 2;
+const magicBytes = 8;
 const gzipMagic = '1f8b';
 const otherFormats: Readonly<Record<string, string>> = {
   '504b0304': 'zip',
@@ -29,7 +31,6 @@ const otherFormats: Readonly<Record<string, string>> = {
   '425a683': 'bzip2',
   [gzipMagic]: 'gzip twice',
 };
-const sparse = 'has a sparse file';
 
 export function unsupportedArchiveError(label: string, problem: string): FileSourceError {
   return new FileSourceError(`${label} ${problem}: unpack it yourself, and name that folder`);
@@ -41,77 +42,116 @@ export function unsupportedArchiveError(label: string, problem: string): FileSou
  * @throws {FileSourceError}
  */
 export async function parseArchive(pieces: ByteChunks, handlers: Handlers): Promise<void> {
-  const { label, maxBytes, onEntry, onContent, onProgress } = handlers;
-  const refuse = (problem: string): never => {
-    throw unsupportedArchiveError(label, problem);
-  };
-  const seen = { entry: false, nullBlock: false, end: false };
-  const damaged = (): FileSourceError =>
-    new FileSourceError(
-      seen.entry
-        ? `${label} is damaged or cut off: pack it again, or unpack it yourself if tar can read it`
-        : `${label} is not a tar archive: leave out unpack to bring the file as it is`,
-    );
-  const parser = new Parser({ brotli: false, zstd: false, maxMetaEntrySize: maxMetaBytes });
-  parser.on('warn', () => {
-    throw damaged();
-  });
-  parser.on('ignoredEntry', ({ type, path }: ReadEntry) =>
-    refuse(type === 'SparseFile' ? sparse : `has ${path} as a kind of entry that is not supported`),
-  );
-  parser.on('meta', (text: string) => {
-    const problem = metaProblem(text);
-    if (problem !== null) refuse(problem);
-  });
-  parser.on('nullBlock', () => (seen.nullBlock = true));
-  parser.on('eof', () => (seen.end = true));
-  parser.on('entry', (entry: ReadEntry) => {
-    // GNU tar stops at a single empty block, while this parser continues, so reject the archive.
-    if (seen.nullBlock) throw damaged();
-    if (/(?:^|\/)GNUSparseFile\.\d+\//.test(entry.path)) refuse(sparse);
-    seen.entry = true;
-    onEntry(entry);
-    entry.on('data', onContent);
-    entry.resume();
-  });
+  const { label, maxBytes, onProgress } = handlers;
+  const reader = new EntryReader(handlers);
+  let start: Buffer = Buffer.alloc(0);
   let bytes = 0;
   try {
-    for await (const piece of wholeCharacters(unzipped(pieces))) {
-      const format = bytes === 0 ? otherFormat(piece) : undefined;
-      if (format !== undefined) refuse(`is packed with ${format}, not as tar or tar.gz`);
+    for await (const piece of unzipped(pieces)) {
+      start = filledUp(start, piece, magicBytes);
+      const format = otherFormat(start);
+      if (format !== undefined)
+        throw unsupportedArchiveError(label, `is packed with ${format}, not as tar or tar.gz`);
       bytes += piece.length;
       // A sixteenth is allowed for tar's headers and padding.
       if (bytes > maxBytes + maxBytes / 16) throw tooLargeError(label, formatBytes(maxBytes));
       // Keep reading after the end of the tar data, because the gzip checksum comes last.
-      if (!seen.end) parser.write(piece);
+      reader.write(piece);
       onProgress(bytes);
     }
   } catch (error) {
-    throw errorCodeOf(error).startsWith('Z_')
+    const code = errorCodeOf(error);
+    if (code.startsWith('TAR_')) throw reader.damaged();
+    throw code.startsWith('Z_')
       ? new FileSourceError(`${label} is damaged or cut off: pack it again`)
       : error;
   }
-  if (!seen.end) throw damaged();
+  if (!reader.isComplete) throw reader.damaged();
 }
 
-/** Checks a PAX extended header for data that the parser would silently drop. */
-function metaProblem(text: string): string | null {
-  for (const line of text.split('\n')) {
-    const [, length, key] = /^(\d+) (path=|linkpath=|GNU\.sparse\.)/.exec(line) ?? [];
-    if (key === 'GNU.sparse.') return sparse;
-    if (key !== undefined && Number(length) !== Buffer.byteLength(line) + 1) {
-      return 'has a name with a line break, or one that is not UTF-8';
-    }
+/** Passes the entries of uncompressed tar data to the handlers. */
+class EntryReader {
+  readonly #handlers: Handlers;
+  readonly #parser = new Parser({
+    maxMetaEntrySize: maxMetaBytes,
+    platform: process.platform === 'win32' ? 'win32' : 'posix',
+    onwarn: (code) => {
+      // Without a call of `end`, this code only warns of an archive that has no entries.
+      if (code !== 'TAR_BAD_ARCHIVE') throw this.damaged();
+    },
+  });
+  #bytes = 0;
+  #hasEntry = false;
+  /** What has been read of the block after the first null block, at which the parser stops. */
+  #lastBlock: Buffer | undefined;
+
+  constructor(handlers: Handlers) {
+    this.#handlers = handlers;
   }
+
+  /** An archive ends with two null blocks. After a single one, entries may have been lost. */
+  get isComplete(): boolean {
+    return this.#lastBlock?.length === blockBytes && new Header(this.#lastBlock).nullBlock;
+  }
+
+  write(piece: Uint8Array): void {
+    if (this.#lastBlock !== undefined) {
+      this.#lastBlock = filledUp(this.#lastBlock, piece, blockBytes);
+      return;
+    }
+    this.#parser.push(piece);
+    for (let event = this.#parser.next(); event !== undefined; event = this.#parser.next()) {
+      if (event.type === 'entry') this.#accept(event.entry);
+      else if (event.type === 'body') this.#handlers.onContent(event.data);
+      else if (event.type === 'end') {
+        const rest = piece.subarray(this.#parser.offset - this.#bytes);
+        this.#lastBlock = Buffer.from(rest.subarray(0, blockBytes));
+      }
+    }
+    this.#bytes += piece.length;
+  }
+
+  damaged(): FileSourceError {
+    const { label } = this.#handlers;
+    return new FileSourceError(
+      this.#hasEntry
+        ? `${label} is damaged or cut off: pack it again, or unpack it yourself if tar can read it`
+        : `${label} is not a tar archive: leave out unpack to bring the file as it is`,
+    );
+  }
+
+  #accept(entry: EntryData): void {
+    // Only a link may have a target in its header.
+    if (entry.header.linkpath && entry.linkpath === undefined) throw this.damaged();
+    const problem = entryProblem(entry);
+    if (problem !== null) throw unsupportedArchiveError(this.#handlers.label, problem);
+    this.#hasEntry = true;
+    this.#handlers.onEntry(entry);
+  }
+}
+
+function entryProblem({ type, path, ignore, extended }: EntryData): string | null {
+  if (type === 'SparseFile' || /(?:^|\/)GNUSparseFile\.\d+\//.test(path))
+    return 'has a sparse file';
+  if (ignore) return `has ${path} as a kind of entry that is not supported`;
+  // Names in other headers are checked only if they become a part of the bundle.
+  if (extended instanceof Pax && !isUtf8Name(`${extended.path ?? ''}${extended.linkpath ?? ''}`))
+    return 'has a name that is not UTF-8';
   return null;
 }
 
+/** Appends bytes of `piece` to `start`, up to a total of `size`. */
+function filledUp(start: Buffer, piece: Uint8Array, size: number): Buffer {
+  if (start.length === size) return start;
+  return Buffer.concat([start, piece.subarray(0, size - start.length)]);
+}
+
 function otherFormat(start: Buffer): string | undefined {
-  const hex = start.toString('hex', 0, 8);
+  const hex = start.toString('hex');
   return Object.entries(otherFormats).find(([magic]) => hex.startsWith(magic))?.[1];
 }
 
-/** Decompresses gzip input. The tar parser could do so too, but without a memory limit. */
+/** Decompresses gzip input. */
 async function* unzipped(pieces: ByteChunks): AsyncGenerator<Uint8Array> {
   const rest = (async function* () {
     yield* pieces;
@@ -125,19 +165,4 @@ async function* unzipped(pieces: ByteChunks): AsyncGenerator<Uint8Array> {
   if (Buffer.from(first.value.subarray(0, 2)).toString('hex') !== gzipMagic) return yield* all;
   // The callback can ignore errors, because they destroy the stream and reach its reader.
   yield* pipeline(all, createGunzip({ chunkSize: 256 * 1024 }), () => undefined);
-}
-
-/** Avoids splitting a UTF-8 character between chunks, as the parser decodes each separately. */
-async function* wholeCharacters(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
-  let rest = Buffer.alloc(0);
-  for await (const piece of pieces) {
-    const data = Buffer.concat([rest, piece]);
-    let end = data.length - 1 - ((data.length - 1) % blockBytes);
-    // Back up to a character boundary, unless the pending data is too long to be a file name.
-    if (rest.length <= maxMetaBytes)
-      while (end > 0 && ((data[end] ?? 0) & 0xc0) === 0x80) end -= blockBytes;
-    if (end > 0) yield data.subarray(0, end);
-    rest = data.subarray(Math.max(end, 0));
-  }
-  if (rest.length > 0) yield rest;
 }

@@ -18,6 +18,7 @@ async function syncedTexts(): Promise<readonly string[]> {
   const file = await open(path);
   await file.close();
   const handles: FileHandle = Object.getPrototypeOf(file);
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   jest.spyOn(handles, 'sync').mockImplementation(async () => {
     texts.push(readFileSync(path, 'utf8'));
   });

@@ -206,6 +206,7 @@ test('the revision grows without a reload, and at rest nothing is written or che
 });
 
 test('a value that cannot be fetched holds back the revision, but no host', async () => {
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   const fetch = jest.spyOn(records.parts, 'fetch').mockRejectedValue(new Error('refused'));
   end.abort();
   await boot();

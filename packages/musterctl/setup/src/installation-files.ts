@@ -10,7 +10,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gzipSync } from 'node:zlib';
-import { Header } from 'tar/header';
+import { Header } from 'tar/core/raw';
 import { version, getOrCreate } from '@muster/core';
 import { describeFsError } from '@muster/project-files';
 import { CommandFailedError, UsageError } from '@muster/cli-base/args/errors';

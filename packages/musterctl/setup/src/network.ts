@@ -195,7 +195,9 @@ async function reachCandidates(
   const tryAll = (id?: string) => Promise.all(callers.map((each) => reach(each, targets, id)));
   if (addresses.length < 2) return tryAll();
   const listening = new Promise<{ ended: Promise<string> }>((resolve, reject) => {
-    const onLine = (line: string): void => void (line === 'listening' && resolve({ ended }));
+    const onLine = (line: string): void => {
+      if (line === 'listening') resolve({ ended });
+    };
     const ended = server.host.read('announce-id', { args: [`${apiPort}`, server.id], onLine });
     ended.then(() => resolve({ ended }), reject);
   });

@@ -80,7 +80,9 @@ export class SshHost implements Host {
   async connect(): Promise<void> {
     const master = (this.#master = this.#ssh('auto', 'echo; echo muster-setup-begins; exec cat'));
     const loggedIn = new Promise<string>((resolve, reject) => {
-      const onLine = (line: string): void => void (`${line}\n` === marker && resolve(line));
+      const onLine = (line: string): void => {
+        if (`${line}\n` === marker) resolve(line);
+      };
       this.#collect(master, onLine).then(resolve, reject);
     });
     if ((await this.#limit(master, loggedIn, loginMinutes)) !== null) return;

@@ -242,7 +242,9 @@ class SharedTransfers {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const transfer = this.#running.get(digest) ?? this.#begin(digest);
-      const report = (): void => void (transfer.progress && progress(...transfer.progress));
+      const report = (): void => {
+        if (transfer.progress) progress(...transfer.progress);
+      };
       const unsubscribe = transfer.waiting.add(report);
       const leave = (): void => {
         unsubscribe();

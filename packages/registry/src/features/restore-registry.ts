@@ -33,7 +33,8 @@ export function createRestoreRegistry(
       const all = names.map((name) => [name, keptCopiesOf(snapshot, name)] as const);
       return new Map(all.filter(([, copies]) => copies.length > 0));
     },
-    releaseKept: async (releases) =>
-      void (await writes.plain(releases.map((each) => keptCopyReleaseWrite(keys, each)))),
+    releaseKept: async (releases) => {
+      await writes.plain(releases.map((each) => keptCopyReleaseWrite(keys, each)));
+    },
   };
 }

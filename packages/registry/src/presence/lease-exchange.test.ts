@@ -107,6 +107,7 @@ test('an election in which all members answer causes no write', async () => {
 });
 
 test('a disk that is full keeps the machine on its lease, until there is space', async () => {
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   const save = jest.spyOn(leaseStore, 'save').mockRejectedValue(new Error('ENOSPC'));
   elect({ answers: false });
   await clock.advance(30_000);

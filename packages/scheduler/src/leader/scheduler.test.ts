@@ -295,7 +295,11 @@ test('a failover interrupts a launch, and goes before the rest of it', async () 
   cluster.settle();
   cluster.machine('m2');
   for (let i = 0; i < 400; i += 1) cluster.unit(`a@${i}.service`);
-  const commits = await commitsOf(cluster, { after: (n) => void (n === 1 && cluster.lose('m1')) });
+  const commits = await commitsOf(cluster, {
+    after: (n) => {
+      if (n === 1) cluster.lose('m1');
+    },
+  });
   const index = commits.findIndex((units) => units.includes('z.service'));
   const before = new Set(commits.slice(0, index).flat());
   expect(commits[0]).toHaveLength(120);

@@ -61,7 +61,9 @@ beforeEach(async () => {
     log: silentLog(),
     units: registry.units,
     admin: { importantRecordsVersion: async () => ({ version, revision: 1 }) },
-    withArchive: async (upload) => void (await upload(Readable.from([]))),
+    withArchive: async (upload) => {
+      await upload(Readable.from([]));
+    },
     openRestic: () => async (args) => {
       calls.push(args.join(' '));
       if (args[0] === failingCommand) throw new Error(`${failingCommand} fails`);

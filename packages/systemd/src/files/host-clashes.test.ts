@@ -111,6 +111,7 @@ test.each(['lib', 'cache', 'log'])(
 
 test('a disk image that was made in the same second as the limits is no leftover', () => {
   const stats = Object.assign(statSync(root), { birthtimeMs: 5000 });
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   const lstat = jest.spyOn(fs, 'lstatSync').mockReturnValue(stats);
   const [sameSecond, nextSecond] = [5999, 6000].map((createdAt) =>
     findLeftoverDirectory('shop', ['/var/lib/shop'], { createdAt, now: 9000 }, root),

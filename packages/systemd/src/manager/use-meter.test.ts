@@ -39,7 +39,10 @@ beforeEach(() => {
   put('journalctl', `#!/bin/sh\necho "$*" >>${root}/calls\n/bin/cat ${root}/journal`);
   put('sys/fs/cgroup/cgroup.controllers', 'cpu io memory pids');
   put(`${web}/cpu.stat`, 'usage_usec 2500000\nuser_usec 2000000');
-  const sleep = () => new Promise<void>((resolve) => void (isPatient || resolve()));
+  const sleep = () =>
+    new Promise<void>((resolve) => {
+      if (!isPatient) resolve();
+    });
   const clock = { now: () => now, monotonic: () => now, sleep };
   stop = new AbortController();
   meter = new UsageMeter({

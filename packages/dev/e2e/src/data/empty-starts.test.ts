@@ -164,6 +164,7 @@ test.each([
   async (isCopy, unchecked) => {
     machine.write('a');
     await machine.start(['a'], true);
+    // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
     jest.spyOn(machine.markers, 'isCopy').mockResolvedValue(isCopy);
     const marker = `${machine.root}/markers/${unit}`;
     writeFileSync(marker, `1 ${machine.root}/a\n`);

@@ -32,7 +32,9 @@ function holdingBack(store: Store): {
     hold: () => {
       isHolding = true;
     },
-    deliver: async () => void (await late()),
+    deliver: async () => {
+      await late();
+    },
     store: {
       ...store,
       txn: async (txn) => {

@@ -313,6 +313,7 @@ test('a musterd that is cut off while it registers after a graceful stop', async
 function cutOffWhenRegistered(id: string): void {
   const { store } = cluster;
   const connect = store.connect.bind(store);
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   jest.spyOn(store, 'connect').mockImplementation((owner) => {
     const connection = connect(owner);
     return {

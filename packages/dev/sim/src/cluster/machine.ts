@@ -197,7 +197,11 @@ export class SimMachine {
       clock: ownClock,
       log,
       alterCampaign: (campaign) => (defect === undefined ? campaign : withDefect(campaign, defect)),
-      ...(planDiffered && { planChecked: (isRight) => void (isRight || planDiffered(this)) }),
+      ...(planDiffered && {
+        planChecked: (isRight) => {
+          if (!isRight) planDiffered(this);
+        },
+      }),
       machine: {
         id,
         bootId: this.bootId,

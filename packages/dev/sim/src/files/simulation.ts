@@ -149,7 +149,9 @@ export class FilesSimulation {
       this.#reverts.add(revert);
       const lastsMs =
         kind === 'boot without etcd' ? offlineStartMs + 1 : random.spread(500, 12_000);
-      clock.after(lastsMs, () => void (this.#reverts.delete(revert) && revert()));
+      clock.after(lastsMs, () => {
+        if (this.#reverts.delete(revert)) revert();
+      });
     });
     await this.#advance(ms);
     say('sim', 'all faults are reverted');

@@ -81,6 +81,7 @@ describe('a migration that has run since the backup does not run again', () => {
     const backup = cluster.store.backup();
     await cluster.write('job.service', job(1));
     const jobs = await restore(backup);
+    // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
     jest.spyOn(cluster.machine(2).systemd, 'fenced').mockImplementationOnce(async () => {
       await cluster.clock.sleep(3_000, new AbortController().signal);
       return new Map();
@@ -306,6 +307,7 @@ test('the saved files of kept units outlast a read error', async () => {
   keptFiles.files = new Map([['older.service', { hash: hashOf(text(0)), text: text(0) }]]);
   const backup = cluster.store.backup();
   await cluster.write('a.service', text(1, 'MachineID=m2'));
+  // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
   jest.spyOn(keptFiles, 'load').mockRejectedValueOnce(new Error('EIO'));
   await restore(backup);
   expect([...keptFiles.files.keys()]).toEqual(['older.service', 'a.service']);

@@ -68,8 +68,9 @@ export class RestoresSimulation {
   async #work(): Promise<void> {
     const [cluster, random] = [this.#cluster, this.#random];
     this.#backups.push(cluster.store.backup());
-    cluster.onCommit = () =>
-      void (random.chance(0.1) && this.#backups.push(cluster.store.backup()));
+    cluster.onCommit = () => {
+      if (random.chance(0.1)) this.#backups.push(cluster.store.backup());
+    };
     for (let i = 0; i < this.#options.minutes * requestsPerMinute; i += 1) {
       this.#trace.say('user', await makeRequest(cluster, random));
       await this.#pass(random.between(0, 2_000));

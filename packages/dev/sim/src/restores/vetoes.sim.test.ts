@@ -70,6 +70,7 @@ describe.each(['stop', 'unload', 'destroy'])('%s during the hold', (verb) => {
 
   test('ends a unit whose agent is slow to report', async () => {
     await cluster.write(name, text());
+    // oxlint-disable-next-line jest/no-restricted-jest-methods -- this test needs another result of one method
     jest.spyOn(cluster.machine(2).systemd, 'fenced').mockImplementation(async () => {
       await cluster.clock.sleep(1_000, new AbortController().signal);
       return new Map();

@@ -114,7 +114,9 @@ test.each<[string, string, Plant]>([
     'X2',
     'a reload for each change',
     ({ site: { haproxy } }) => {
-      haproxy.send = async () => void (await haproxy.reload());
+      haproxy.send = async () => {
+        await haproxy.reload();
+      };
     },
   ],
   [

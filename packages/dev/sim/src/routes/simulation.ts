@@ -272,7 +272,9 @@ export class RoutesSimulation {
       if (this.#options.skip?.has(number) === true) return;
       const revert = this.#rollouts?.checker.during(fault(scene, random)) ?? fault(scene, random);
       reverts.add(revert);
-      clock.after(random.spread(leastMs, 25_000), () => void (reverts.delete(revert) && revert()));
+      clock.after(random.spread(leastMs, 25_000), () => {
+        if (reverts.delete(revert)) revert();
+      });
     };
     // Faults excuse much of what X10 and X11 forbid, so most seeds of `rollouts` have few or none.
     const faultsEveryMs = this.#rollouts ? [8_000, 30_000, 600_000] : [3_000, 8_000, 60_000];

@@ -38,7 +38,9 @@ export function clientBuilderHost(client: ApiClient): BuilderHost {
       const channel = await client.connectRun(place, signal);
       return startRemoteExec(channel, { ...request, bootId: place.bootId });
     },
-    destroyUnit: async (unit) => void (await client.destroyUnits([unit])),
+    destroyUnit: async (unit) => {
+      await client.destroyUnits([unit]);
+    },
   };
 }
 

@@ -17,8 +17,8 @@ beforeEach(() => {
 afterEach(() => rmSync(root, { recursive: true }));
 
 const terminal = {
-  printError: (text: string): void => void text,
-  progress: (text: string | null): void => void text,
+  printError: (_text: string): void => undefined,
+  progress: (_text: string | null): void => undefined,
 } as Terminal;
 
 const production = {

@@ -16,8 +16,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import fc from 'fast-check';
-import { Header } from 'tar/header';
-import type { HeaderData } from 'tar/header';
+import { Header } from 'tar/core/raw';
+import type { HeaderData } from 'tar/core/raw';
 import { commitSourceLocator } from '@muster/deploy/sync/commit-listing';
 import { Git } from '@muster/deploy/sync/git';
 import { fetchCommit, resolveRemoteHead } from '@muster/deploy/sync/source';
@@ -258,6 +258,9 @@ test.each<[string, Uint8Array]>([
   ['is damaged or cut off', whole.subarray(0, 1024)],
   ['is damaged or cut off', gzipSync(whole).subarray(0, -4)],
   ['is damaged or cut off', Buffer.concat([whole.subarray(0, 1024), Buffer.alloc(512), whole])],
+  ['is damaged or cut off', whole.subarray(0, -512)],
+  ['is damaged or cut off', whole.subarray(0, -1)],
+  ['is damaged or cut off', archiveOf(file, { path: 'b', linkpath: 'a' })],
   ['is not a tar archive', Buffer.from('<html>'.repeat(200))],
   ['is not a tar archive', Buffer.alloc(0)],
   ['is packed with zip', Buffer.from('PK\x03\x04 and more')],
@@ -284,6 +287,14 @@ test.each([['--format=gnu'], ['--sparse-version=0.0'], ['--sparse-version=1.0']]
     await expect(unpack(archive)).rejects.toThrow('a.tar has a sparse file: unpack it yourself');
   },
 );
+
+test('a name in a PAX header may have a line break, but has to be UTF-8', async () => {
+  writeFiles(at('dist'), { 'é\nb': '' });
+  const pack = (): Buffer => run('tar', '-c', '--format=pax', '-C', 'dist', '.');
+  expect(namesIn(await unpack(pack()))).toEqual(['é\nb']);
+  writeFileSync(Buffer.concat([Buffer.from(at('dist/caf')), Buffer.of(0xe9)]), '');
+  await expect(unpack(pack())).rejects.toThrow('a.tar has a name that is not UTF-8: unpack it');
+});
 
 test('a long name is right wherever the pieces of the archive end', async () => {
   const name = `a${Array<string>(4).fill('é'.repeat(101)).join('/')}`;

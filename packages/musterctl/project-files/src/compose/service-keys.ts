@@ -21,7 +21,9 @@ function flag(name: string, convert = textOf): Translator {
 }
 
 function switchFlag(name: string): Translator {
-  return (unit, value) => void (isTrue(value) && unit.addFlag(value, name, 'true'));
+  return (unit, value) => {
+    if (isTrue(value)) unit.addFlag(value, name, 'true');
+  };
 }
 
 function assignmentFlag(name: string): Translator {
