@@ -8,7 +8,6 @@ import type {
 import type { Server as HttpsServer } from 'node:https';
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
-import { TLSSocket } from 'node:tls';
 import { ExecFrameChannel, execUpgradeHeader } from '@muster/client';
 import { InvalidInputError } from '@muster/core';
 import type { HttpExchange } from './exchange.ts';
@@ -16,7 +15,7 @@ import { splitPathAndQuery } from './request-target.ts';
 
 const upgrades = new WeakSet<IncomingMessage>();
 
-/** From 24.9 on, Node supports this server option, and ignores all other upgrade requests. */
+/** With this server option, Node ignores all other upgrades, such as that of `curl --http2`. */
 export const httpUpgradeOptions = { shouldUpgradeCallback: asksForRun };
 
 function asksForRun({ method, url = '', headers }: IncomingMessage): boolean {
@@ -32,12 +31,6 @@ export function handleHttpUpgrades(
   server.on('upgrade', (req: IncomingMessage, _: unknown, rest: Buffer) => {
     const { socket } = req;
     socket.on('error', () => undefined).setTimeout(0);
-    if (!asksForRun(req)) {
-      // An older Node stops parsing at any upgrade, as of `curl --http2`. Replay it without one.
-      socket.unshift(Buffer.concat([headWithoutUpgrade(req), rest]));
-      server.emit(socket instanceof TLSSocket ? 'secureConnection' : 'connection', socket);
-      return;
-    }
     socket.unshift(rest);
     upgrades.add(req);
     createResponse(socket, (res) => handle(req, res));
@@ -83,13 +76,4 @@ export function completeHttpUpgrade({ req, res }: HttpExchange): Socket {
 
 export function upgradeToRunChannel(exchange: HttpExchange): ExecFrameChannel {
   return new ExecFrameChannel(completeHttpUpgrade(exchange));
-}
-
-function headWithoutUpgrade({ method, url, httpVersion, rawHeaders }: IncomingMessage): Buffer {
-  const lines = rawHeaders.map((name, i) =>
-    i % 2 === 1 || name.toLowerCase() === 'upgrade' ? '' : `${name}: ${rawHeaders[i + 1]}\r\n`,
-  );
-  // Each new parser adds listeners to the socket, so the connection is not used again.
-  const head = `${method} ${url} HTTP/${httpVersion}\r\nconnection: close\r\n${lines.join('')}\r\n`;
-  return Buffer.from(head, 'latin1');
 }

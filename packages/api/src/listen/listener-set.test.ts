@@ -275,6 +275,21 @@ describe('closing', () => {
     await expect(get(unix('a'))).rejects.toThrow('ENOENT');
   });
 
+  test('answers a late first request on an open TLS connection', async () => {
+    const [bound = ''] = await listen(['tcp:127.0.0.1:0'], { tls: first });
+    const port = Number(bound.slice(bound.lastIndexOf(':') + 1));
+    const caller = tlsConnect({ host: '127.0.0.1', port, ...first });
+    // The server sends a session when it has completed the handshake.
+    await once(caller, 'session');
+    const closed = set.close();
+    await expect(once(connect(port, '127.0.0.1'), 'close')).rejects.toThrow(/ECONN/);
+    caller.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
+    let text = '';
+    for await (const piece of caller) text += String(piece);
+    expect(text).toMatch(/^HTTP\/1\.1 200 OK\r\nConnection: close\r\n[^]*answer/);
+    await closed;
+  });
+
   test('sends a complete response to its end', async () => {
     await listen([unix('a')]);
     const answer = await get(unix('a'), '/large');

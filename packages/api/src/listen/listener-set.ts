@@ -83,13 +83,15 @@ export class ListenerSet {
   #listeners: Listeners = new Map();
   /** Responses that are not complete yet. */
   readonly #openResponses = new Set<ServerResponse>();
+  /** Connections that have not sent a request yet. */
+  readonly #newConnections = new Set<Socket>();
   #isClosed = false;
   readonly #changes = new Mutex();
 
   constructor(options: ListenerSetOptions) {
     this.#options = options;
     const server = createHttpServer({ ...options.timeouts, ...httpUpgradeOptions }, this.#handle);
-    this.#httpServer = prepareServer(server, this.#handle);
+    this.#httpServer = prepareServer(server, this.#handle).on('connection', this.#noteConnection);
   }
 
   /**
@@ -121,17 +123,24 @@ export class ListenerSet {
       else endConnectionAfter(res);
     }
     const closed = Promise.all(listeners.map((listener) => listener.close(graceMs)));
-    // For Node a connection is idle once the end of a response is written, even if it is not sent
-    // yet. `close()` on the servers would cut it.
+    // For Node a connection is idle before its first request, and once the end of a response is
+    // written, even if it is not sent yet. `close()` on the servers would cut both.
+    await Promise.all([...this.#newConnections].map(untilClosed));
     const sent = [...this.#openResponses].filter(({ writableEnded }) => writableEnded);
-    await Promise.all(sent.map((res) => new Promise((done) => res.once('close', done))));
+    await Promise.all(sent.map(untilClosed));
     // This closes the idle connections and stops the timers of the two servers.
     this.#httpServer.close();
     this.#httpsServer?.close();
     await closed;
   }
 
+  #noteConnection = (socket: Socket): void => {
+    this.#newConnections.add(socket);
+    socket.once('close', () => this.#newConnections.delete(socket));
+  };
+
   #handle = (req: IncomingMessage, res: ServerResponse): void => {
+    this.#newConnections.delete(req.socket);
     this.#openResponses.add(res);
     res.once('close', () => this.#openResponses.delete(res));
     if (this.#isClosed) endConnectionAfter(res);
@@ -172,7 +181,10 @@ export class ListenerSet {
       createSecureContext({ ...tls, ...protocol });
       const timeouts = { keepAliveTimeout: peerKeepAliveMs, ...this.#options.timeouts };
       const settings = { ...timeouts, ...httpUpgradeOptions, ...tls, ...demands };
-      this.#httpsServer ??= prepareServer(createHttpsServer(settings, this.#handle), this.#handle);
+      this.#httpsServer ??= prepareServer(
+        createHttpsServer(settings, this.#handle).on('secureConnection', this.#noteConnection),
+        this.#handle,
+      );
     } catch (cause) {
       throw new InvalidInputError(`the certificates cannot be used: ${messageOf(cause)}`, {
         cause,
@@ -344,6 +356,10 @@ function endConnectionAfter(res: ServerResponse): void {
   const { socket } = res;
   if (res.headersSent) res.once('finish', () => socket?.end(() => socket.destroy()));
   else res.setHeader('Connection', 'close');
+}
+
+function untilClosed(stream: Socket | ServerResponse): Promise<unknown> {
+  return new Promise((done) => stream.once('close', done));
 }
 
 function addressOf(listener: Listener): string {
