@@ -6,6 +6,7 @@ import path from 'node:path';
 import { StoreUnavailableError } from '@muster/core';
 import { Etcd3 } from 'etcd3';
 import { EtcdStore } from './etcd-store.ts';
+import { disableSniForIps } from './server-names.ts';
 import { get, singleKeyRange } from '../store/store.ts';
 import { startEtcd } from '../testing/etcd.ts';
 
@@ -51,6 +52,7 @@ test('calls succeed while users of etcd are changed', async () => {
   const pem = { ca: readFileSync(cert), cert: readFileSync(cert), key: readFileSync(key) };
   const credentials = { rootCertificate: pem.ca, certChain: pem.cert, privateKey: pem.key };
   const admin = new Etcd3({ hosts: etcd.endpoint, credentials });
+  disableSniForIps(admin);
   const store = new EtcdStore({ endpoints: [etcd.endpoint], tls: pem });
   let isOver = false;
   let calls = 0;
