@@ -57,10 +57,10 @@ add_units() {
   local unit
   for unit in packaging/*.{service,slice,socket}; do
     sed -E -e 's/^#(SocketGroup=)/\1/' \
-      -e 's|^ExecStart=/usr/bin/node (.*) /usr/local/lib/muster/musterd\.cjs|Environment="NODE_OPTIONS=\1"\nExecStart=/usr/bin/musterd|' \
+      -e 's|^ExecStart=node (.*) /usr/local/lib/muster/musterd\.cjs|Environment="NODE_OPTIONS=\1"\nExecStart=/usr/bin/musterd|' \
       "$unit" | put "$1/${unit##*/}"
   done
-  if grep -E '^Exec.*(/usr/bin/node|/usr/local/)' "$1"/* >&2; then
+  if grep -E '^Exec.*(=node |/usr/local/)' "$1"/* >&2; then
     die 'this line names a file that is not in the package: adapt it in packaging/tree.sh'
   fi
 }

@@ -124,9 +124,9 @@ api:
 EOT
   # Uses musterd.service as shipped. Only the paths of Node.js and musterd differ.
   cp "$REPO"/packaging/{musterd.service,muster.slice} "$root/etc/systemd/system/"
-  exec=$(sed -n "s|^ExecStart=/usr/bin/node \\(.*\\)/usr/local/lib/muster/|ExecStart=$NODE_INSIDE \\1/opt/muster/|p" \
+  exec=$(sed -n "s|^ExecStart=node \\(.*\\)/usr/local/lib/muster/|ExecStart=$NODE_INSIDE \\1/opt/muster/|p" \
     "$root/etc/systemd/system/musterd.service")
-  [[ -n $exec ]] || die 'musterd.service has no ExecStart=/usr/bin/node … /usr/local/lib/muster/musterd.cjs'
+  [[ -n $exec ]] || die 'musterd.service has no ExecStart=node … /usr/local/lib/muster/musterd.cjs'
   mkdir "$root/etc/systemd/system/musterd.service.d"
   printf '[Service]\nExecStart=\n%s\n%s\n' "$exec" "$(musterd_environment)" \
     >"$root/etc/systemd/system/musterd.service.d/50-lab.conf"
