@@ -27,6 +27,7 @@ export async function defineProgram(
     .helpOption('-h, --help', 'show help')
     .helpCommand('help [command]', 'show the help of a command')
     .exitOverride()
+    .configureOutput({ outputError: (text, write) => write(withoutArguments(text)) })
     .showSuggestionAfterError()
     .addOption(
       new Option(
@@ -105,4 +106,9 @@ function afterGlobalOptions({ options }: Command, argv: readonly string[]): read
     at += option.required && !word.includes('=') ? 2 : 1;
   }
   return argv.slice(at);
+}
+
+/** commander lists the arguments if there are too many, and those of `join` or `login` have a token. */
+function withoutArguments(message: string): string {
+  return message.replace(/^(error: too many arguments.*? but got \d+): [^]*/, '$1.\n');
 }
