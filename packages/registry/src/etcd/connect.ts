@@ -7,6 +7,7 @@ import { realTimer, withTimeout } from '@muster/core';
 import { isAuthRevisionOutdated, TransportError } from './etcd-errors.ts';
 import { MemberTimeouts } from './member-timeouts.ts';
 import { withRawMessages } from './raw-calls.ts';
+import { printLongsWithBigInt } from './long-strings.ts';
 import { disableSniForIps } from './server-names.ts';
 
 /** Certificates in PEM. `cert` and `key` belong to the client; set both or neither. */
@@ -30,6 +31,7 @@ export function connectEtcdMember(
   generation: number,
   timeouts = new MemberTimeouts(),
 ): Etcd3 {
+  printLongsWithBigInt();
   const client = new Etcd3({
     hosts: endpoint,
     ...(tls === undefined ? {} : { credentials: credentials(tls) }),
