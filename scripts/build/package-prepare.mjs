@@ -1,7 +1,15 @@
 // npm's `prepare` script. It builds the programs for `npm pack` and for `npm install -g`, also from
 // a git URL. For `npm ci` and `npm install` in a checkout it does nothing.
 import { spawnSync } from 'node:child_process';
-import { existsSync, mkdirSync, realpathSync, statSync, unlinkSync, utimesSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  realpathSync,
+  statSync,
+  unlinkSync,
+  utimesSync,
+} from 'node:fs';
 import path from 'node:path';
 
 const root = path.resolve(import.meta.dirname, '../..');
@@ -43,7 +51,19 @@ function installDependencies() {
   utimesSync(installed, new Date(), new Date());
 }
 
+/** npm only warns, and would replace a working musterctl with one that cannot start. */
+function refuseOldNode() {
+  const { engines } = JSON.parse(readFileSync(path.join(root, 'package.json'), 'utf8'));
+  const needed = Number(engines.node.replace('>=', ''));
+  if (parseInt(process.versions.node) >= needed) return;
+  console.error(
+    `error: muster needs Node.js ${needed} or later, but ${process.execPath} is ${process.version}: get a newer one from nodejs.org`,
+  );
+  process.exit(1);
+}
+
 if (isGlobal || isTemporaryClone || ['pack', 'publish'].includes(env.npm_command)) {
+  refuseOldNode();
   installDependencies();
   node('scripts/build/bundle.mjs');
   if (isTemporaryClone) replaceLinkToClone();

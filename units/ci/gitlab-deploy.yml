@@ -1,6 +1,6 @@
 # .gitlab-ci.yml includes this file.
 deploy:
-  image: buildpack-deps:trixie-scm
+  image: buildpack-deps:trixie
   environment: production
   resource_group: production
   rules:

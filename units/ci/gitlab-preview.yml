@@ -1,6 +1,6 @@
 # .gitlab-ci.yml includes this file.
 preview:
-  image: buildpack-deps:trixie-scm
+  image: buildpack-deps:trixie
   resource_group: preview-$CI_MERGE_REQUEST_IID
   environment:
     name: preview/$CI_MERGE_REQUEST_IID
@@ -10,7 +10,7 @@ preview:
   script:
     - DEPLOY_TOKEN=$PREVIEW_TOKEN PR=$CI_MERGE_REQUEST_IID sh ci/preview.sh
 remove-preview:
-  image: buildpack-deps:trixie-scm
+  image: buildpack-deps:trixie
   resource_group: preview-$CI_MERGE_REQUEST_IID
   environment:
     name: preview/$CI_MERGE_REQUEST_IID

@@ -66,14 +66,19 @@ test('`npm pack` in a checkout leaves out the pages for developers, and every li
   expect(deadLinksBelow(`${scratch}/package`)).toEqual([]);
 });
 
-test.each(['musterctl', 'musterd'])('%s refuses a Node.js that is too old', async (program) => {
-  const pretend = 'Object.defineProperty(process.versions, "node", { value: "24.24.0" })';
-  const run = sh(`node --import 'data:text/javascript,${pretend}' dist/${program}.cjs --version`);
-  await expect(run).rejects.toMatchObject({
-    code: 1,
-    stderr: expect.stringContaining('muster needs Node.js 26 or later'),
-  });
-});
+test.each(['dist/musterctl.cjs', 'dist/musterd.cjs', 'scripts/build/package-prepare.mjs'])(
+  '%s refuses a Node.js that is too old',
+  async (program) => {
+    const pretend = 'Object.defineProperty(process.versions, "node", { value: "24.24.0" })';
+    const run = sh(
+      `npm_command=pack node --import 'data:text/javascript,${pretend}' ${program} --version`,
+    );
+    await expect(run).rejects.toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining('muster needs Node.js 26 or later'),
+    });
+  },
+);
 
 test.each([
   ['msi', "unknown argument 'msi'"],
