@@ -218,7 +218,7 @@ describe('[nightly] with other tools', () => {
     ['npm 10', 'npx --yes npm@10 install', { engines: { npm: '10.x' } }],
     ['yarn 3', `${berry.replace('@4', '@3')} install --no-immutable; rm -r .yarn`, {}],
     ['pnpm 10', 'npx --yes pnpm@10 install', { engines: { pnpm: '>=10' } }],
-    ['pnpm 11', 'npx --yes pnpm@11 install', pnpm11],
+    ['pnpm 11', '(cd ..; npx --yes pnpm@11 --dir sources install)', pnpm11],
     ['pnpm 12', 'npx --yes pnpm@12 install', { engines: { pnpm: '>=12.1' } }],
     ['yarn 1', yarn1, { volta: { yarn: '1.22.22' } }],
     ['yarn 4', `${berry} install --no-immutable; rm -r .yarn`, {}],

@@ -110,6 +110,6 @@ test('[nightly] a member of a workspace is served by pnpm, with its built siblin
   await musterctl('new node --host api.test', member);
   await musterctl('apply --yes units', member);
 
-  expect(await page('api.test')).toMatch(/^7 v24\.\S+ 1000$/);
+  expect(await page('api.test')).toMatch(/^7 v26\.\S+ 1000$/);
   expect(registry.requests.join()).not.toContain('@team');
 });
