@@ -82,7 +82,7 @@ class EntryReader {
   });
   #bytes = 0;
   #hasEntry = false;
-  /** What has been read of the block after the first null block, at which the parser stops. */
+  /** The bytes after the first null block, up to one block. The parser stops before them. */
   #lastBlock: Buffer | undefined;
 
   constructor(handlers: Handlers) {
