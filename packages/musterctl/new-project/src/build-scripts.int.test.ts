@@ -37,6 +37,9 @@ async function sh(command: string, folder: string, variables = {}): Promise<stri
   const env = {
     ...Object.fromEntries(inherited),
     BUILD_CACHE: at('cache'),
+    // Like a project on a machine, each test has its own caches of Yarn, pnpm and Bun.
+    XDG_CACHE_HOME: at('cache/xdg'),
+    XDG_DATA_HOME: at('cache/xdg'),
     CI: 'true',
     NODE_EXTRA_CA_CERTS: process.env['TEST_CA_CERTS'],
     ...variables,
@@ -264,6 +267,26 @@ describe('[nightly] with other tools', () => {
       expect(read('work/output')).toBe('1');
     },
   );
+
+  test.each([
+    ['npm@11', 'file:./tool.tgz'],
+    ['npm@11', './tool.tar.gz'],
+    ['pnpm@12', 'file:./tool.tgz'],
+    ['yarn@1', 'file:./tool.tgz'],
+    ['yarn@3', 'file:./tool.tgz'],
+    ['yarn@4', 'file:./tool.tgz'],
+    ['bun@1', 'file:./tool.tgz'],
+  ])('%s installs a changed %s whose version is the same', async (packageManager, tool) => {
+    for (const text of ['old', 'new']) {
+      writeFiles(root, {
+        'package/package.json': manifest({ name: 'tool', version: '1.0.0' }),
+        'package/text': text,
+      });
+      await sh(`tar czf sources/${path.basename(tool)} package`, '.');
+      await build({ 'package.json': manifest({ packageManager, dependencies: { tool } }) });
+      expect(read('work/node_modules/tool/text')).toBe(text);
+    }
+  });
 
   test.each([
     ['npm@11', '*', 'builds'],

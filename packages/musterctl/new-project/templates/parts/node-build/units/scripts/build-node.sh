@@ -367,7 +367,7 @@ dependencies_key() {
   local inputs=(
     -name package.json -o -name package-lock.json -o -name npm-shrinkwrap.json -o -name 'pnpm-*.yaml'
     -o -name yarn.lock -o -name 'bun.lock*' -o -name bunfig.toml -o -name .npmrc -o -name '.yarnrc*'
-    -o -name '.pnpmfile.*' -o -name '*.patch' -o -name '*.tgz' -o -path './.yarn/*'
+    -o -name '.pnpmfile.*' -o -name '*.patch' -o -name '*.tgz' -o -name '*.tar.gz' -o -path './.yarn/*'
   )
   # Any file may belong to a local package, of which the installation can have a copy.
   if any_manifest_has '": *"file:|"injected"' || grep -qsiE '[ @]file:|inject-?workspace' pnpm-*.yaml yarn.lock bun.lock .npmrc; then
@@ -383,6 +383,18 @@ dependencies_key() {
   } | sha256sum
 }
 
+# Before version 4, Yarn caches a local archive by its path, and would install the old contents.
+clean_yarn_cache_if_archives_changed() {
+  local record=$BUILD_CACHE/archives sums
+  [[ ${versions[yarn]} == [0-3].* ]] || return 0
+  sums=$(find . -name node_modules -prune -o -type f \( -name '*.tgz' -o -name '*.tar.gz' \) -print0 |
+    LC_ALL=C sort -z | xargs -0 -r sha256sum)
+  [[ $sums != "$(cat "$record" 2>/dev/null)" ]] || return 0
+  # The variable protects a .yarn/cache that belongs to the sources.
+  YARN_ENABLE_GLOBAL_CACHE=true yarn cache clean
+  echo "$sums" >"$record"
+}
+
 # run_install LOCK_FILE: each manager copies from its cache, so that no script can change that.
 run_install() {
   local options
@@ -394,6 +406,7 @@ run_install() {
       pnpm install --prod=false "${options[@]}" --config.side-effects-cache=false --config.package-import-method=clone-or-copy
       ;;
     yarn)
+      clean_yarn_cache_if_archives_changed
       if is_modern_yarn; then
         yarn install ${1:+--immutable}
       else
