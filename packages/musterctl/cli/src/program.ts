@@ -27,7 +27,7 @@ export async function defineProgram(
     .helpOption('-h, --help', 'show help')
     .helpCommand('help [command]', 'show the help of a command')
     .exitOverride()
-    .configureOutput({ outputError: (text, write) => write(withoutArguments(text)) })
+    .configureOutput({ outputError: (text, write) => write(withoutValues(text)) })
     .showSuggestionAfterError()
     .addOption(
       new Option(
@@ -108,7 +108,9 @@ function afterGlobalOptions({ options }: Command, argv: readonly string[]): read
   return argv.slice(at);
 }
 
-/** commander lists the arguments if there are too many, and those of `join` or `login` have a token. */
-function withoutArguments(message: string): string {
-  return message.replace(/^(error: too many arguments.*? but got \d+): [^]*/, '$1.\n');
+/** commander repeats surplus arguments and the value of an unknown option, which can be secrets. */
+function withoutValues(message: string): string {
+  return message
+    .replace(/^(error: too many arguments.*? but got \d+): [^]*/, '$1.\n')
+    .replace(/^(error: unknown option '--[^=]*)=[^]*'/, "$1'");
 }

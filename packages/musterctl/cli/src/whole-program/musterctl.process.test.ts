@@ -170,6 +170,7 @@ error: nothing was stored
     [['help', 'brake', 'relase'], 2, "error: unknown command 'relase'\n(Did you mean release?)\n"],
     [['start'], 2, "error: missing required argument 'unit'\n"],
     [['list-units', '--nope'], 2, "error: unknown option '--nope'\n"],
+    [['list-units', "--nope=se'cret"], 2, "error: unknown option '--nope'\n"],
     [
       ['list-units', '--fields', 'unit,foo'],
       2,
