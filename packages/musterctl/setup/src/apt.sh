@@ -33,6 +33,8 @@ apt_install() {
     -o DPkg::Lock::Timeout=600
     -o APT::Cmd::Pattern-Only=true
     -o Dpkg::Options::=--force-confold
+    # With a terminal, dpkg's errors would be lost among its progress, of which setup shows only the end.
+    -o Dpkg::Use-Pty=0
   )
   report_progress 'running apt'
   until errors=$(apt-get "${options[@]}" install "$@" 2>&1 >&3 3>&-); do

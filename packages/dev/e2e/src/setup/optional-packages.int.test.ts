@@ -23,8 +23,8 @@ function installAvailable(...names: string[]) {
     DPKG_FORCE: 'not-root,script-chrootless',
   };
   const args = ['-c', script, 'bash', ...names];
-  const { status, stdout } = spawnSync('bash', args, { env, encoding: 'utf8' });
-  return { status, stdout, leftOut: stdout.match(/(?<=^left-out=)[^:]+/gm) ?? [] };
+  const { status, stdout, stderr } = spawnSync('bash', args, { env, encoding: 'utf8' });
+  return { status, stdout, stderr, leftOut: stdout.match(/(?<=^left-out=)[^:]+/gm) ?? [] };
 }
 
 beforeEach(async () => {
@@ -56,6 +56,10 @@ test('packages that are unknown, lack a dependency or fail are left out, and the
     leftOut: ['unknown', 'needy', 'broken'],
   });
   expect(readdirSync(`${root}/usr/share`)).toContain('good');
+});
+
+test("dpkg's reason is on standard error, which setup shows after the other output", () => {
+  expect(installAvailable('broken', 'good').stderr).toMatch(/post-?inst.* exit status 1/);
 });
 
 test('a dead mirror is an error, although apt only says that the package is unknown', () => {
