@@ -7,8 +7,11 @@ const { compile, getCacheKey } = require('./transform.cjs');
 const packages = path.resolve(__dirname, '../../packages');
 const parameters = ['exports', 'require', 'module', '__filename', '__dirname'];
 
-/** These ES modules use `instanceof Date`, so they are compiled to run in the context of the tests. */
-const compiledLibraries = /\/node_modules\/(?:@peculiar|asn1js)\//;
+/**
+ * These ES modules are compiled to run in the context of the tests. Outside it, `Date`, `Array` and
+ * `Error` are other classes, so `instanceof` and strict comparisons would fail.
+ */
+const compiledLibraries = /\/node_modules\/(?:@peculiar|asn1js|fast-check)\//;
 
 function directoryOf(packageName) {
   return ['dev', 'musterctl', '.']

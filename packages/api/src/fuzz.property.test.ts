@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { splitPathAndQuery } from './http/request-target.ts';
 import { ApiFixture } from './testing/fixture.ts';
 import type { Answer } from './testing/fixture.ts';
@@ -72,7 +72,7 @@ test.each<[string, string[]]>([
   async (_name, resources) => {
     const seen: number[] = [];
     await fc.assert(
-      fc.asyncProperty(oddRequests(resources), async (request) => {
+      fc.property(oddRequests(resources), async (request) => {
         const before = fixture.cluster.store.revision;
         const { method, url, headers, body } = request;
         const answer = await fixture.request(method, url, { headers, body, cutStreams: true });

@@ -1,5 +1,5 @@
 import { runInNewContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkUnitFile } from './lint/check-unit-file.ts';
 import { UnitFileSyntaxError } from './runtime/errors.ts';
 import { compileGlob } from './text/glob.ts';
@@ -128,14 +128,14 @@ test('the time limit interrupts a regular expression that takes quadratic time',
 
 const bytes = fc.uint8Array({ maxLength: 200 });
 
-test('arbitrary text is read or refused, even with halves of characters', () => {
+test('arbitrary text is read or refused, even with halves of characters', async () => {
   const text = fc.oneof(
     bytes.map((all) => Buffer.from(all).toString('utf8')),
     bytes.map((all) => `[A]\nB=${Buffer.from(all).toString('latin1')}`),
     fc.array(fc.integer({ min: 0, max: 0xffff })).map((units) => String.fromCharCode(...units)),
     fc.string({ unit: 'binary' }).map((value) => `[X-Fleet]\nMachineOf=${value}`),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(text, fc.string({ unit: 'binary' }), (given, name) => {
       const isRead = readAll(given, name);
       const isText = Buffer.from(given, 'utf8').toString('utf8') === given;
@@ -145,9 +145,9 @@ test('arbitrary text is read or refused, even with halves of characters', () => 
   );
 });
 
-test('every text that can be in a unit file survives encoding and decoding', () => {
+test('every text that can be in a unit file survives encoding and decoding', async () => {
   const text = fc.oneof(fc.string({ unit: 'binary' }), fc.string({ unit: 'grapheme' }));
-  fc.assert(
+  await fc.assert(
     fc.property(text, text, (name, value) => {
       const option = { section: 'A', name, value };
       fc.pre(whyOptionIsNotSerializable(option) === null);
@@ -167,8 +167,8 @@ const nameText = fc.oneof(
     .map((parts) => parts.join('')),
 );
 
-test('arbitrary names can be split and joined again, and valid ones stay valid', () => {
-  fc.assert(
+test('arbitrary names can be split and joined again, and valid ones stay valid', async () => {
+  await fc.assert(
     fc.property(nameText, (given) => {
       const name = withDefaultSuffix(given);
       const { stem, type, prefix, instance, isTemplate } = parseUnitName(name);
@@ -185,8 +185,8 @@ test('arbitrary names can be split and joined again, and valid ones stay valid',
   );
 });
 
-test('arbitrary patterns can be compiled and matched without an error', () => {
-  fc.assert(
+test('arbitrary patterns can be compiled and matched without an error', async () => {
+  await fc.assert(
     fc.property(fc.string({ unit: 'binary' }), nameText, (pattern, name) => {
       const glob = compileGlob(pattern);
       expect(typeof glob.matches(name)).toBe('boolean');

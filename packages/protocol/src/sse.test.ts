@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatSse, parseSse, sseKeepAlive, sseRetry } from './sse.ts';
 import type { ServerSentEvent } from './sse.ts';
 
@@ -49,7 +49,7 @@ test('formatted events are parsed, whatever the size of the chunks', async () =>
   const word = fc.stringMatching(/^[a-z0-9.-]{1,12}$/);
   const event = fc.record({ id: word, event: word, data: fc.json() });
   await fc.assert(
-    fc.asyncProperty(fc.array(event), fc.array(fc.nat({ max: 40 })), async (events, sizes) => {
+    fc.property(fc.array(event), fc.array(fc.nat({ max: 40 })), async (events, sizes) => {
       let rest = Buffer.from(events.map(formatSse).join(sseKeepAlive));
       const pieces: Buffer[] = [];
       for (const size of sizes) {

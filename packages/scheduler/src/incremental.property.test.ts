@@ -1,6 +1,6 @@
 import { defaultAvailability, hashUnitFile, parseUnitFile, serializeUnitFile } from '@muster/core';
 import type { Assignment } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { findUnitConflict } from './constraints/conflicts.ts';
 import { machineMismatch } from './constraints/machine.ts';
 import { ExplainerModels } from './explain/explainer-models.ts';
@@ -417,9 +417,9 @@ function placesIn({ assignments }: PlannedCluster): Places {
   return new Map([...assignments].map(([name, of]) => [name, new Set(of.keys())]));
 }
 
-test('every plan obeys the constraints and gives a reason for each move, and the cluster settles', () => {
+test('every plan obeys the constraints and gives a reason for each move, and the cluster settles', async () => {
   let moves = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 60, size: 'max' }), (steps) => {
       const cluster = new PlannedCluster();
       for (const id of machines.slice(2)) join(cluster, id);
@@ -448,7 +448,7 @@ test('every plan obeys the constraints and gives a reason for each move, and the
   expect(moves).toBeGreaterThan(20);
 });
 
-test('a unit that is up with a port it had before keeps it', () => {
+test('a unit that is up with a port it had before keeps it', async () => {
   const few = { units: names.slice(0, 3), fleets: ['', 'Ports=80', 'Ports=81'], machines: ['m1'] };
   const types: Step['type'][] = [
     'submit',
@@ -460,7 +460,7 @@ test('a unit that is up with a port it had before keeps it', () => {
   ];
   const happening = stepsOf(few).filter(({ type }) => types.includes(type));
   let ports = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(happening, { minLength: 10, maxLength: 40, size: 'max' }), (steps) => {
       const cluster = new PlannedCluster();
       join(cluster, 'm1');
@@ -550,8 +550,8 @@ const leavesAFullerMachine: Step[] = [
   plan,
 ];
 
-test('an incremental model equals one built from scratch, even after planning with it', () => {
-  fc.assert(
+test('an incremental model equals one built from scratch, even after planning with it', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 60, size: 'max' }), (steps) => {
       const cluster = new PlannedCluster();
       const planner = new Planner(new ChangeFinder(() => cluster.snapshot()), new Map());
@@ -588,8 +588,8 @@ test('an incremental model equals one built from scratch, even after planning wi
   );
 });
 
-test('the incremental model predicts the same refusals as a preview, and stays as it was', () => {
-  fc.assert(
+test('the incremental model predicts the same refusals as a preview, and stays as it was', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 10, maxLength: 60, size: 'max' }), (steps) => {
       const cluster = new PlannedCluster();
       const finder = new ChangeFinder(() => cluster.snapshot());
@@ -629,9 +629,9 @@ function bestOfAll(model: Model, name: string): Host | null {
 const singleFleet = fc.constantFrom(...fleets.filter((f) => !/Global|Replaces|Of=w@/.test(f)));
 const anyZone = fc.record({ zone, gibibytes: fc.integer({ min: 2, max: 8 }) });
 
-test('a new unit goes to the best machine, although only a few are checked', () => {
+test('a new unit goes to the best machine, although only a few are checked', async () => {
   let refused = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(anyZone, { minLength: 1, maxLength: 12, size: 'max' }),
       fc.array(singleFleet, { minLength: 1, maxLength: 25, size: 'max' }),

@@ -1,6 +1,6 @@
 import { globMatches } from '@muster/core';
 import type { Unit } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { isAccepted, PlannedCluster } from './testing/planned-cluster.ts';
 
 const machines = (...ids: string[]): PlannedCluster => {
@@ -274,8 +274,8 @@ describe('units that follow others', () => {
     has: fc.option(metadata, { freq: 6 }),
   });
 
-  test('units are always on the same machine as the units that they follow', () => {
-    fc.assert(
+  test('units are always on the same machine as the units that they follow', async () => {
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 14 }), (steps) => {
         const cluster = machines('m0', 'm1', 'm2');
         const follows = new Map<string, string[]>();

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PlannedCluster } from './testing/planned-cluster.ts';
 
 const three = (): PlannedCluster => new PlannedCluster().machine('m1').machine('m2').machine('m3');
@@ -227,8 +227,8 @@ const step = fc.oneof(
   }),
 );
 
-test('a unit gets a second machine only when it cannot run on the first one any more', () => {
-  fc.assert(
+test('a unit gets a second machine only when it cannot run on the first one any more', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: 'max' }), (steps) => {
       const cluster = three();
       const unit = 'OnPartition=stop\nMachineMetadata=disk=ssd';

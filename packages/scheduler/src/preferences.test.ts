@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PlannedCluster } from './testing/planned-cluster.ts';
 
 /** Machines `m1`, `m2`, … with these values of the metadata key `az`; '': without the key. */
@@ -104,9 +104,9 @@ describe('Spread=', () => {
     expect([up['a'], up['c']]).toEqual([2, 2]);
   });
 
-  test('the numbers in two possible zones differ by one at most', () => {
+  test('the numbers in two possible zones differ by one at most', async () => {
     const batch = fc.record({ count: fc.integer({ min: 1, max: 12 }), noise: fc.nat(5) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom('a', 'b', 'c', ''), { minLength: 1, maxLength: 9 }),
         fc.array(batch, { minLength: 1, maxLength: 4 }),

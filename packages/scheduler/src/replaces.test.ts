@@ -1,6 +1,6 @@
 // suite: lab
 import { globMatches } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { buildModel } from './planner/incremental-model.ts';
 import type { Model } from './model/model.ts';
 import type { Plan } from './placement/plan.ts';
@@ -409,7 +409,7 @@ test('the same for a unit that conflicts with it', () => {
   expect([a, b]).toEqual([['m1'], ['m2']]);
 });
 
-test('units never start beside those that they replace, all constraints hold, and the cluster settles [nightly]', () => {
+test('units never start beside those that they replace, all constraints hold, and the cluster settles [nightly]', async () => {
   let replaced = 0;
   const property = fc.property(
     fc.array(fc.record({ step, agentsAre: fc.constantFrom('quick', 'slow') }), {
@@ -458,10 +458,10 @@ test('units never start beside those that they replace, all constraints hold, an
     unit('a.service', '[cd]'),
     unit('e.service', '*'),
   ] as const;
-  fc.assert(property, { examples: [[[...found]]], numRuns: 1 });
+  await fc.assert(property, { examples: [[[...found]]], numRuns: 1 });
   // More runs, until enough units have been replaced.
   for (let batch = 1; batch <= 5 && replaced <= 50; batch += 1) {
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   }
   expect(replaced).toBeGreaterThan(50);
 });

@@ -1,5 +1,5 @@
 // suite: nightly
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PlannedCluster } from './testing/planned-cluster.ts';
 
 const machines = ['m1', 'm2', 'm3', 'm4'];
@@ -164,8 +164,8 @@ function plan(world: World, mayDeclareAbsent: boolean): string[] {
 /** Without conflicts, because they make units leave for reasons that this test is not about. */
 const withoutConflicts = new Map([...units, ['c.service', '']]);
 
-test('each unit has one holder, and a running copy is given up only when another one runs', () => {
-  fc.assert(
+test('each unit has one holder, and a running copy is given up only when another one runs', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), (steps) => {
       const world = new World(withoutConflicts);
       for (const [i, one] of steps.entries()) {
@@ -176,8 +176,8 @@ test('each unit has one holder, and a running copy is given up only when another
   );
 });
 
-test('when all machines are back, exactly one copy of each unit is left', () => {
-  fc.assert(
+test('when all machines are back, exactly one copy of each unit is left', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 60 }), (steps) => {
       const world = new World(units);
       for (const one of steps) apply(world, one);

@@ -1,5 +1,5 @@
 import type { Assignment, UnitCheckpoint } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { planUnitTask } from '../decide/plan.ts';
 import { indexUnitsByName, UnitInputCollector } from './pass-inputs.ts';
 import { TaskPlanner } from './task-planner.ts';
@@ -37,7 +37,7 @@ const pass = fc.record({
   heals: fc.boolean(),
 });
 
-test('skipping unchanged units never changes the tasks', () => {
+test('skipping unchanged units never changes the tasks', async () => {
   let skipped = 0;
   const plan = jest.fn(planUnitTask);
   const property = fc.property(fc.array(pass, { minLength: 30 }), (passes) => {
@@ -59,6 +59,6 @@ test('skipping unchanged units never changes the tasks', () => {
       if (plan.mock.calls.length === 0) skipped += 1;
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 200 });
+  await fc.assert(property, { seed: 1, numRuns: 200 });
   expect(skipped).toBeGreaterThan(0);
 });

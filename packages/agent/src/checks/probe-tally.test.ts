@@ -1,5 +1,5 @@
 import type { HealthCheck } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import {
   newPassingTally,
   newPendingTally,
@@ -85,12 +85,12 @@ function changes(codesOfStart: readonly string[], bursts: readonly Burst[]): num
   return times;
 }
 
-test('no pattern of results changes the state more than 40 times in an hour', () => {
+test('no pattern of results changes the state more than 40 times in an hour', async () => {
   const codes = fc.array(fc.constantFrom('refused', 'status'), { maxLength: 70, size: 'max' });
   const calm = fc.oneof(fc.nat(3_600_000), fc.constantFrom(0, 600_000, 1_200_000));
   const burst = fc.tuple(fc.integer({ min: 1, max: 20 }), calm);
   const changing = Array.from({ length: 70 }, (_, i) => (i % 2 === 0 ? 'refused' : 'status'));
-  fc.assert(
+  await fc.assert(
     fc.property(codes, fc.array(burst, { minLength: 1, maxLength: 6 }), (start, bursts) => {
       const times = changes(start, bursts);
       const inHour = (from: number) => times.filter((at) => at >= from && at <= from + 3_600_000);

@@ -1,5 +1,5 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkpointBeforeJob, planUnitTask } from './plan.ts';
 import type { MachineFacts, UnitInput } from './unit-task.ts';
 
@@ -438,8 +438,8 @@ const anyInput = fc.record({
   active: fc.constantFrom(null, 'active', 'inactive', 'failed', 'activating', 'deactivating'),
 });
 
-test('after a task was carried out, the same assignment needs no second job', () => {
-  fc.assert(
+test('after a task was carried out, the same assignment needs no second job', async () => {
+  await fc.assert(
     fc.property(anyInput, (drawn) => {
       const before = input({
         assignment: drawn.assignment === null ? null : assignment(drawn.assignment),
@@ -464,8 +464,8 @@ test('after a task was carried out, the same assignment needs no second job', ()
   );
 });
 
-test('no running unit is removed, and no released unit is started, nor any during a shutdown', () => {
-  fc.assert(
+test('no running unit is removed, and no released unit is started, nor any during a shutdown', async () => {
+  await fc.assert(
     fc.property(anyInput, fc.boolean(), (drawn, isStopping) => {
       const task = planUnitTask(
         input({

@@ -1,5 +1,5 @@
 import type { Assignment, LoadedUnit, UnitCheckpoint } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { planUnitTask } from './plan.ts';
 import type { JobType } from './unit-task.ts';
 
@@ -59,8 +59,8 @@ function jobFor(
 
 const isUp = ({ active }: Drawn): boolean => active === 'active' || active === 'activating';
 
-test('stop: the unit is stopped, and nothing is started', () => {
-  fc.assert(
+test('stop: the unit is stopped, and nothing is started', async () => {
+  await fc.assert(
     fc.property(drawn, (before) => {
       const asked = jobFor(before, { desiredState: 'loaded', restarts: 1, starts: 0 });
       // A unit that looks inactive may have been started since systemd was last asked.
@@ -69,8 +69,8 @@ test('stop: the unit is stopped, and nothing is started', () => {
   );
 });
 
-test('start: a unit that is down is started', () => {
-  fc.assert(
+test('start: a unit that is down is started', async () => {
+  await fc.assert(
     fc.property(drawn, (before) => {
       const asked = jobFor(before, { desiredState: 'launched', restarts: 0, starts: 1 });
       const enough = isUp(before) ? ['start', 'restart', null] : ['start', 'restart'];
@@ -79,8 +79,8 @@ test('start: a unit that is down is started', () => {
   );
 });
 
-test('restart: a running unit is restarted, and one that is down is started', () => {
-  fc.assert(
+test('restart: a running unit is restarted, and one that is down is started', async () => {
+  await fc.assert(
     fc.property(drawn, (before) => {
       const asked = jobFor(before, { desiredState: 'launched', restarts: 1, starts: 0 });
       // A unit with a queued job is starting or stopping, so a start has the same effect as a

@@ -1,7 +1,7 @@
 import { VirtualClock } from '@muster/core/testing';
 import { StoreUnavailableError } from '@muster/core';
 import type { Assignment, UnitCheckpoint } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { planUnitTask } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput } from '../decide/unit-task.ts';
 import {
@@ -120,7 +120,7 @@ test.each<[string, UnitInput, string | null]>([
   expect(task === null ? null : (task.job ?? 'none')).toBe(job);
 });
 
-test('no unit is ever stopped, restarted or removed', () => {
+test('no unit is ever stopped, restarted or removed', async () => {
   const assignments = fc.option(
     fc.record({
       hash: fc.constantFrom('h1', 'h2'),
@@ -143,7 +143,7 @@ test('no unit is ever stopped, restarted or removed', () => {
     }),
   );
   const states = fc.option(fc.constantFrom('active', 'inactive', 'failed', 'deactivating'));
-  fc.assert(
+  await fc.assert(
     fc.property(assignments, notes, states, (assigned, noted, activeState) => {
       const task = planOfflineUnitStart(
         {

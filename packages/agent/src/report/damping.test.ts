@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { StateReport } from '@muster/core';
 import { rateLimitStateWrite } from './damping.ts';
 import type { RateLimitedUnitState } from './damping.ts';
@@ -79,14 +79,14 @@ test('the begin and the end of flapping are published at once', () => {
   expect(rateLimitStateWrite({ report: flaps, credit }, up, sight)).not.toBeNull();
 });
 
-test('there are never more writes than a burst and one a second', () => {
+test('there are never more writes than a burst and one a second', async () => {
   const states = fc.record({
     pauseMs: fc.integer({ min: 0, max: 3_000 }),
     activeState: fc.constantFrom('active', 'activating', 'failed'),
     answers: fc.integer({ min: 1, max: 3 }),
     flapping: fc.constantFrom(undefined, 5),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(states, { maxLength: 200 }), (steps) => {
       let at = 0;
       const reports = steps.map(({ pauseMs, flapping, ...change }) => {

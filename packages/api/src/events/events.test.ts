@@ -6,7 +6,7 @@ import { connect, createServer } from 'node:net';
 import type { Server, Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { Clock } from '@muster/core';
@@ -466,7 +466,7 @@ describe('a resumed stream', () => {
     const text = JSON.stringify(whole).length;
     const through = createApiClient({ endpoint: `unix:${cutter.path}` });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(fc.integer({ min: 400, max: Math.floor(text / 2) }), { maxLength: 6 }),
         async (limits) => {
           cutter.limits = [...limits];

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { StoredUnit } from '@muster/control/units/decide-unit-write';
 import { hashUnitFile, parseUnitFile } from '@muster/core';
 import type { DesiredState, UnitOption } from '@muster/core';
@@ -252,8 +252,8 @@ const word = fc.stringMatching(/^[A-Za-z][A-Za-z0-9-]{0,8}$/);
 const line = fc.stringMatching(/^([!-[\]-~]([ -[\]-~]{0,20}[!-[\]-~])?)?$/);
 const option = fc.record({ section: word, name: word, value: line });
 
-test('property: stored options are read back unchanged, and have the same hash as in fleet', () => {
-  fc.assert(
+test('property: stored options are read back unchanged, and have the same hash as in fleet', async () => {
+  await fc.assert(
     fc.property(fc.array(option, { minLength: 1, maxLength: 12 }), (options) => {
       const put = validateFleetPut('a.target', { name: '', options, desiredState: '' });
       if (put.content === null || put.contentProblem !== null) return;
@@ -267,7 +267,7 @@ test('property: stored options are read back unchanged, and have the same hash a
   );
 });
 
-test('property: no value can inject another option', () => {
+test('property: no value can inject another option', async () => {
   const wild = fc.record({
     section: fc.oneof(word, fc.string()),
     name: fc.oneof(word, fc.string()),
@@ -277,7 +277,7 @@ test('property: no value can inject another option', () => {
       fc.string({ unit: fc.constantFrom('\\', '\n', '=', 'a', '#', '[', ']', '\r', ' ') }),
     ),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(wild, { minLength: 1, maxLength: 4 }), (given) => {
       const body = parseFleetPutBody({ options: given });
       const { options } = body;

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { VirtualClock } from '../../../core/src/testing/virtual-clock.ts';
 import { FleetError } from '../http/errors.ts';
 import { FleetPagingCache } from './listing-cache.ts';
@@ -48,10 +48,10 @@ describe('tokens', () => {
     expect(() => decodePageToken(values, 100)).toThrow(refusal);
   });
 
-  test('property: an encoded token can be decoded, and fleet could read its part', () => {
+  test('property: an encoded token can be decoded, and fleet could read its part', async () => {
     const name = fc.stringMatching(/^[0-9a-zA-Z:_.\\@-]{1,40}$/);
     const id = fc.stringMatching(/^[0-9a-f]{32}$/);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 65_535 }),
         fc.integer({ min: 1, max: 65_535 }),
@@ -69,9 +69,9 @@ describe('tokens', () => {
     );
   });
 
-  test('property: any text is either decoded or refused', () => {
+  test('property: any text is either decoded or refused', async () => {
     const text = fc.oneof(fc.string(), fc.base64String(), fc.uint8Array().map(urlSafe));
-    fc.assert(
+    await fc.assert(
       fc.property(text, fc.integer({ min: 1, max: 3 }), (value, limit) => {
         try {
           selectPage(rowsOf(['a', 'b', 'c']), decodePageToken([value], limit), limit);
@@ -111,8 +111,8 @@ const step = fc.record({
 });
 const nameOf = (n: number): string => `u${n}.service`;
 
-test('property: items that exist the whole time are listed exactly once and in order', () => {
-  fc.assert(
+test('property: items that exist the whole time are listed exactly once and in order', async () => {
+  await fc.assert(
     fc.property(
       fc.uniqueArray(fc.integer({ min: 0, max: 60 }), { maxLength: 50 }),
       fc.integer({ min: 1, max: 7 }),

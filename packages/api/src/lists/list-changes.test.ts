@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { get } from 'node:http';
 import { buffer } from 'node:stream/consumers';
 import { gunzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { clusterListClient } from '../../../client/src/list-client.ts';
@@ -56,7 +56,8 @@ test('after any changes, what `since` gave equals the whole lists', async () => 
   });
   // Each follower skips other revisions.
   const followers = [client.followLists(), client.followLists(), client.followLists()];
-  for (const { change, name, machine, follower } of fc.sample(step, { seed: 19, numRuns: 300 })) {
+  const steps = await fc.sample(step, { seed: 19, numRuns: 300 });
+  for (const { change, name, machine, follower } of steps) {
     await change(name, machine);
     for (const lists of followers.slice(follower, follower + 1))
       expect(await listsOf(lists)).toEqual(await listsOf(client));

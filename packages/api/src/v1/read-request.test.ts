@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
 import { schedulerPolicyPatch } from '@muster/protocol/schemas/policy-schemas';
 import { rebalanceRequest } from '@muster/protocol/schemas/requests';
@@ -131,9 +131,9 @@ function breakAt(body: object, choices: readonly number[]): readonly [object, st
   return [copy, Array.isArray(parent) ? `${path}[0]` : path === '' ? 'body' : path];
 }
 
-test('a body with one fault is refused with the path of the fault', () => {
+test('a body with one fault is refused with the path of the fault', async () => {
   const choices = fc.array(fc.nat(10), { maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(bodies, choices, ([read, body], where) => {
       read(body);
       const [broken, path] = breakAt(body, where);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CachingUnitFileParser } from './check-requests.ts';
 
 const names = [
@@ -27,9 +27,9 @@ const options = [
   '[X-Fleet]\nGlobal=true',
 ];
 
-test('a unit gets the same result, whichever units with its file were checked before', () => {
+test('a unit gets the same result, whichever units with its file were checked before', async () => {
   const order = fc.shuffledSubarray(names, { minLength: names.length });
-  fc.assert(
+  await fc.assert(
     fc.property(order, fc.subarray(options, { maxLength: 2 }), (units, some) => {
       const text = ['[Service]\nExecStart=/bin/true', ...some].join('\n');
       const reader = new CachingUnitFileParser();

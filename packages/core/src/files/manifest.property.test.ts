@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { posix } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { InvalidInputError } from '../runtime/errors.ts';
 import { comparePaths, makeManifest, parseManifest, bundleLimits } from './manifest.ts';
 import type { Manifest, ManifestEntry } from './manifest.ts';
@@ -35,14 +35,14 @@ const bundles = fc.array(fc.tuple(names, fc.nat(), fc.nat(3), fc.nat(1e6))).map(
   return [...entries.values()];
 });
 
-test('paths are ordered by their bytes', () => {
+test('paths are ordered by their bytes', async () => {
   const property = fc.property(texts, texts, (a, b) => {
     expect(Math.sign(comparePaths(a, b))).toBe(Buffer.compare(Buffer.from(a), Buffer.from(b)));
   });
-  fc.assert(property, { numRuns: 2_000 });
+  await fc.assert(property, { numRuns: 2_000 });
 });
 
-test('a manifest is read as it was made, in whatever order its entries came', () => {
+test('a manifest is read as it was made, in whatever order its entries came', async () => {
   const property = fc.property(bundles, (entries) => {
     const manifest = makeManifest(entries);
     expect(read(manifest.encoded)).toEqual(manifest);
@@ -52,10 +52,10 @@ test('a manifest is read as it was made, in whatever order its entries came', ()
     const selected = selectedFiles(manifest, buildSelection(manifest, isOdd));
     expect(selected).toEqual(manifest.entries.filter(isOdd));
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
-test('a mutated manifest is refused, or is the only form of a bundle that stays inside', () => {
+test('a mutated manifest is refused, or is the only form of a bundle that stays inside', async () => {
   const pieces = [
     '',
     '/',
@@ -104,7 +104,7 @@ test('a mutated manifest is refused, or is the only form of a bundle that stays 
       ]);
     }
   });
-  fc.assert(property, { numRuns: 3_000 });
+  await fc.assert(property, { numRuns: 3_000 });
   expect(accepted).toBeGreaterThan(30);
 });
 

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { hasLease, leaseDeadlines } from './lease-term.ts';
 
 /** The time that the leader waits in addition to the ttl. See docs/internals/partition-proof.md. */
@@ -48,8 +48,8 @@ function killAt(ttlMs: number, answered: readonly Answered[]): number {
 const ttl = fc.integer({ min: 4, max: 600 }).map((seconds) => seconds * 1000);
 const history = fc.array(renewal, { maxLength: 30 });
 
-test('the old copy is killed before the lease ends, whichever renewals were late or lost', () => {
-  fc.assert(
+test('the old copy is killed before the lease ends, whichever renewals were late or lost', async () => {
+  await fc.assert(
     fc.property(ttl, history, (ttlMs, renewals) => {
       const { answered, endsAt } = play(ttlMs, renewals);
       expect(killAt(ttlMs, answered)).toBeLessThanOrEqual(endsAt - 0.2 * ttlMs);
@@ -57,8 +57,8 @@ test('the old copy is killed before the lease ends, whichever renewals were late
   );
 });
 
-test('the old copy is killed before another may start, even if etcd loses the lease at any moment', () => {
-  fc.assert(
+test('the old copy is killed before another may start, even if etcd loses the lease at any moment', async () => {
+  await fc.assert(
     fc.property(ttl, history, fc.nat({ max: 600_000 }), (ttlMs, renewals, lostAt) => {
       const answered = play(ttlMs, renewals).answered.filter(({ takenAt }) => takenAt <= lostAt);
       expect(killAt(ttlMs, answered)).toBeLessThan(lostAt + ttlMs + marginMs);
@@ -66,9 +66,9 @@ test('the old copy is killed before another may start, even if etcd loses the le
   );
 });
 
-test('the old copy is killed in time even if the rates of the clocks differ by a tenth', () => {
+test('the old copy is killed in time even if the rates of the clocks differ by a tenth', async () => {
   const rate = fc.double({ min: 0.9, max: 1.1, noNaN: true });
-  fc.assert(
+  await fc.assert(
     fc.property(ttl, rate, rate, (ttlMs, machine, store) => {
       const { killAt: after } = leaseDeadlines({ sentAt: 0, ttlMs });
       expect(after / machine).toBeLessThan(ttlMs / store);

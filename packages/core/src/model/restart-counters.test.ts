@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Assignment } from './assignment.ts';
 import {
   restartCountersFor,
@@ -70,8 +70,8 @@ const step = fc.oneof(
   }),
 );
 
-test('no counter shrinks while the machine has the unit, and each request makes its counter grow', () => {
-  fc.assert(
+test('no counter shrinks while the machine has the unit, and each request makes its counter grow', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 12 }), (steps) => {
       let counts: RestartCounters = { restarts: 0 };
       for (const each of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Address } from '../model/address.ts';
 import { hostsFileLines } from './hosts-lines.ts';
 import { buildHostNameTable } from './name-table.ts';
@@ -75,7 +75,7 @@ function modelLookup(copies: readonly Address[], stem: string): string[] {
   return [...new Set(found.map(({ ip }) => ip))].sort();
 }
 
-test('a lookup in the lines gives what a simple model gives, in any order of the records', () => {
+test('a lookup in the lines gives what a simple model gives, in any order of the records', async () => {
   const property = fc.property(clusters, (copies) => {
     const lines = hostsFileLines(copies);
     expect(hostsFileLines(copies.toReversed())).toEqual(lines);
@@ -87,5 +87,5 @@ test('a lookup in the lines gives what a simple model gives, in any order of the
       expect({ name, found }).toEqual({ name, found: modelLookup(copies, stem) });
     }
   });
-  fc.assert(property, { seed: 20, numRuns: 100 });
+  await fc.assert(property, { seed: 20, numRuns: 100 });
 });

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { formatMetadataTest, meetsMetadataTest, metadataMismatch } from './metadata-expression.ts';
 import type { MetadataCondition } from './metadata-expression.ts';
 import { readMetadataConditions } from './metadata.ts';
@@ -145,19 +145,19 @@ const anyTest: fc.Arbitrary<MetadataCondition> = fc.oneof(
   }),
 );
 
-test('a formatted condition can be parsed again', () => {
-  fc.assert(
+test('a formatted condition can be parsed again', async () => {
+  await fc.assert(
     fc.property(anyTest, (asked) => {
       expect(read(formatMetadataTest(asked)).metadataTests).toEqual([asked]);
     }),
   );
 });
 
-test('a key=value for fleet still is one, unless its key ends in an operator', () => {
+test('a key=value for fleet still is one, unless its key ends in an operator', async () => {
   const text = fc.string({
     unit: fc.constantFrom('a', 'b', '=', '!', '<', '>', ' ', '(', ')', ','),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(text, (value) => {
       const [key = '', of = '', ...more] = value.split('=');
       const isPair = key !== '' && of !== '' && more.length === 0 && !/\s/.test(key);

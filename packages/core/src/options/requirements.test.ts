@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { defaultAvailability } from './availability.ts';
 import { parseRequirements } from './requirements.ts';
 import type { Requirements } from './requirements.ts';
@@ -306,7 +306,7 @@ describe('dependencies in [Unit]', () => {
   });
 });
 
-test('no values lead to empty requirements', () => {
+test('no values lead to empty requirements', async () => {
   const value = fc.array(
     fc.constantFrom('a', '=', ' ', '"', '*', '[', '%i', '\\', 'é', '.service'),
     { maxLength: 12 },
@@ -326,7 +326,7 @@ test('no values lead to empty requirements', () => {
       value: value.map((v) => v.join('')),
     }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(options, fc.constantFrom('a@b.service', 'a.service'), (all, name) => {
       const { requirements, problems, warnings } = parseRequirements({ options: all }, name);
       const { machineId, metadata, machineOf, conflicts, replaces } = requirements;

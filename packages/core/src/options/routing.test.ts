@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { autoPort } from '../model/route.ts';
 import { quadletGeneratorInput } from '../quadlet/generator.ts';
@@ -187,7 +187,7 @@ test.each([
   expect(checkUnitFile(file, 'web.service').problems).toEqual([]);
 });
 
-test('no accepted host or path has a character that could be syntax', () => {
+test('no accepted host or path has a character that could be syntax', async () => {
   const odd = fc.oneof(
     fc.constantFrom('..', '//', '%i', '%%', '\\\n', '\n', '\r', '\0', '\u212a', 'é'),
     fc.string({ unit: 'binary-ascii', maxLength: 2 }),
@@ -203,6 +203,6 @@ test('no accepted host or path has a character that could be syntax', () => {
       expect(`${host} ${path}`).toMatch(/^(?!.*\.\.)[a-z0-9][a-z0-9.-]* \/[\w.~/-]*$/);
     }
   });
-  fc.assert(holds, { seed: 1, numRuns: 2_000 });
+  await fc.assert(holds, { seed: 1, numRuns: 2_000 });
   expect(accepted).toBeGreaterThan(100);
 });

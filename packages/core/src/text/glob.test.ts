@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { compileGlob, escapeGlob, globMatches } from './glob.ts';
 
 test.each([
@@ -95,10 +95,10 @@ function plainMatches(pattern: string, name: string): boolean {
   );
 }
 
-test('stars and question marks match like in the simplest definition', () => {
+test('stars and question marks match like in the simplest definition', async () => {
   const pattern = fc.array(fc.constantFrom('*', '?', 'a', 'b', '/'), { maxLength: 8 });
   const name = fc.array(fc.constantFrom('a', 'b', '/'), { maxLength: 8 });
-  fc.assert(
+  await fc.assert(
     fc.property(pattern, name, (p, n) => {
       expect(globMatches(p.join(''), n.join(''))).toBe(plainMatches(p.join(''), n.join('')));
     }),
@@ -106,8 +106,8 @@ test('stars and question marks match like in the simplest definition', () => {
   );
 });
 
-test('an escaped name matches itself and is a literal', () => {
-  fc.assert(
+test('an escaped name matches itself and is a literal', async () => {
+  await fc.assert(
     fc.property(fc.string(), fc.string(), (name, other) => {
       expect(compileGlob(escapeGlob(name)).literal).toBe(name);
       expect(globMatches(escapeGlob(name), other)).toBe(name === other);
@@ -115,9 +115,9 @@ test('an escaped name matches itself and is a literal', () => {
   );
 });
 
-test('no pattern of 256 characters makes the matching backtrack without end', () => {
+test('no pattern of 256 characters makes the matching backtrack without end', async () => {
   const hostile = fc.array(fc.constantFrom('*', 'a', '?', '[ab]', 'b'), { maxLength: 256 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.oneof(
         hostile.map((p) => p.join('')),

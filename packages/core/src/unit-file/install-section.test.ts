@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { readInstallSection } from './install-section.ts';
 import { parseUnitFile } from './parser.ts';
 
@@ -162,7 +162,7 @@ test.each([
   expect(read(install)).toEqual({ links: [], problems: [], warnings });
 });
 
-test('no value leads to a link outside of its directory', () => {
+test('no value leads to a link outside of its directory', async () => {
   const value = fc
     .array(
       fc.constantFrom('a', '.', '/', '..', '%i', '%', '@', '.target', '.wants', ' ', '"', '\\'),
@@ -172,7 +172,7 @@ test('no value leads to a link outside of its directory', () => {
     )
     .map((parts) => parts.join(''));
   const option = fc.constantFrom('WantedBy', 'RequiredBy', 'Alias', 'Also');
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(fc.record({ section: fc.constant('Install'), name: option, value })),
       fc.constantFrom('a.service', 'a@b.service', 'a@.timer', 'a.mount'),

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkUnitFile } from '../lint/check-unit-file.ts';
 import { UnitFileSyntaxError } from '../runtime/errors.ts';
 import {
@@ -75,8 +75,8 @@ function lineOfError(text: string): number {
   }
 }
 
-test('arbitrary text is parsed, or refused with the number of an existing line', () => {
-  fc.assert(
+test('arbitrary text is parsed, or refused with the number of an existing line', async () => {
+  await fc.assert(
     fc.property(fc.oneof(unitText, fc.string({ unit: 'binary' })), (text) => {
       const line = lineOfError(text);
       expect(line).toBeGreaterThanOrEqual(0);
@@ -86,8 +86,8 @@ test('arbitrary text is parsed, or refused with the number of an existing line',
   );
 });
 
-test('a parsed unit file can be written and read again unchanged, with the same hash', () => {
-  fc.assert(
+test('a parsed unit file can be written and read again unchanged, with the same hash', async () => {
+  await fc.assert(
     fc.property(unitText, (text) => {
       const file = parseOrNull(text);
       fc.pre(file !== null);
@@ -101,8 +101,8 @@ test('a parsed unit file can be written and read again unchanged, with the same 
   );
 });
 
-test('options that can be written one by one can be written together, grouped by section', () => {
-  fc.assert(
+test('options that can be written one by one can be written together, grouped by section', async () => {
+  await fc.assert(
     fc.property(options, (all) => {
       const sections = [...new Set(all.map((option) => option.section))];
       const grouped = sections.flatMap((section) => all.filter((o) => o.section === section));
@@ -112,8 +112,8 @@ test('options that can be written one by one can be written together, grouped by
   );
 });
 
-test('comments, blank lines and line ends do not change the hash', () => {
-  fc.assert(
+test('comments, blank lines and line ends do not change the hash', async () => {
+  await fc.assert(
     fc.property(options, fc.constantFrom('\n', '\r\n'), (all, eol) => {
       const text = serializeUnitFile({ options: all });
       const noisy = ['\uFEFF# c', '', ...text.split('\n').flatMap((line) => ['  ; c', line])];

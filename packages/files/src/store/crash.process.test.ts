@@ -3,7 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { chmodSync, readdirSync, watch } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { storeScript } from '../testing/store-script.ts';
 import { add, digestAt, noise, bundleOf, useStores } from '../testing/test-store.ts';
 
@@ -25,7 +25,10 @@ test('a process that is killed at random moments leaves only whole bundles and f
   );
   const seen = new Set<string>();
   // A moment is a number of changes in `incoming`, so it does not depend on the computer's speed.
-  const moments = [1, ...fc.sample(fc.noBias(fc.integer({ min: 1, max: 90 })), 11)];
+  const moments = [
+    1,
+    ...(await fc.sample(fc.noBias(fc.integer({ min: 1, max: 90 })), { numRuns: 11 })),
+  ];
   for (const [round, moment] of moments.entries()) {
     const directory = join(stores.folder(), `${round}`);
     const namesIn = (name: string): string[] => readdirSync(join(directory, name));

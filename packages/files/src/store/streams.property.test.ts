@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { InvalidInputError } from '@muster/core';
 import { parseManifest, selectedFiles, buildSelection } from '@muster/core/files';
 import type { Manifest, BundleStore } from '@muster/core/files';
@@ -52,7 +52,7 @@ async function empty(store: BundleStore): Promise<void> {
 
 test('a stream gives its bundle however it is cut, and the store sends the same', async () => {
   const store = stores.open();
-  const property = fc.asyncProperty(bundles, cuts, async (bundle, places) => {
+  const property = fc.property(bundles, cuts, async (bundle, places) => {
     await empty(store);
     const stream = await streamOf(bundle);
     await addFrom(store, bundle, cut(stream, places));
@@ -79,7 +79,7 @@ const harms: Record<string, (bytes: Buffer, at: number) => Buffer> = {
 test('a stream that is shorter, longer or changed gives no bundle, and no wrong object', async () => {
   const store = stores.open();
   const harm = fc.tuple(fc.constantFrom(...Object.entries(harms)), fc.nat(), fc.boolean());
-  const property = fc.asyncProperty(
+  const property = fc.property(
     bundles,
     harm,
     cuts,
@@ -177,26 +177,23 @@ test('no generated manifest writes outside its bundle', async () => {
     fc.tuple(fc.constantFrom('f', 'x'), paths, fc.constant(1), fc.constantFrom(x, x, x, '../../a')),
   );
   let accepted = 0;
-  const property = fc.asyncProperty(
-    fc.array(lines, { minLength: 2, maxLength: 4 }),
-    async (rows) => {
-      const sorted = [['d', ''], ...rows.toSorted((a, b) => (a[1] < b[1] ? -1 : 1))];
-      const manifest = parsed(
-        `muster tree 1\n${sorted.map((row) => `${JSON.stringify(row)}\n`).join('')}`,
-      );
-      if (manifest === null) return;
-      accepted += 1;
-      const open: TestBundle['open'] = async (selection) => ({
-        selection,
-        chunks: gzipFileStream(selectedFiles(manifest, selection), () => [Buffer.from('x')]),
-      });
-      await store.add(manifest, open, { signal: never });
-      expect(digestAt(store.pathOf(manifest.digest))).toBe(manifest.digest);
-      expect(readdirSync(`${store.pathOf(manifest.digest)}/..`)).toEqual(['manifest', 'tree']);
-      await store.remove(manifest.digest, yes);
-      expect([withoutStore(), digestAt(join(outside, 'a'))]).toEqual(before);
-    },
-  );
+  const property = fc.property(fc.array(lines, { minLength: 2, maxLength: 4 }), async (rows) => {
+    const sorted = [['d', ''], ...rows.toSorted((a, b) => (a[1] < b[1] ? -1 : 1))];
+    const manifest = parsed(
+      `muster tree 1\n${sorted.map((row) => `${JSON.stringify(row)}\n`).join('')}`,
+    );
+    if (manifest === null) return;
+    accepted += 1;
+    const open: TestBundle['open'] = async (selection) => ({
+      selection,
+      chunks: gzipFileStream(selectedFiles(manifest, selection), () => [Buffer.from('x')]),
+    });
+    await store.add(manifest, open, { signal: never });
+    expect(digestAt(store.pathOf(manifest.digest))).toBe(manifest.digest);
+    expect(readdirSync(`${store.pathOf(manifest.digest)}/..`)).toEqual(['manifest', 'tree']);
+    await store.remove(manifest.digest, yes);
+    expect([withoutStore(), digestAt(join(outside, 'a'))]).toEqual(before);
+  });
   await fc.assert(property, { numRuns: 4_000 });
   expect(accepted).toBeGreaterThan(20);
 }, 120_000);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Address } from '../../../core/src/model/address.ts';
 import { commandsToSyncServers, formatHaproxyCommand } from './commands.ts';
 import { renderHaproxyConfig, renderCrtList } from './config-file.ts';
@@ -47,10 +47,10 @@ test.each([
   ['path', spoiled('/api', '/~a/-m')],
   ['ip', fc.oneof(spoiled('10.0.0.1', 'fd00::1'), fc.ipV6())],
   ['thumbprint', spoiled('print')],
-])('any %s is one plain word of the file, or is left out', (field, values) => {
+])('any %s is one plain word of the file, or is left out', async (field, values) => {
   const shapes = [shapeOf(usual), shapeOf({ ...usual, [field]: '' })];
   expect(shapes[0]).not.toBe(shapes[1]);
-  fc.assert(
+  await fc.assert(
     fc.property(values, (value) => shapes.includes(shapeOf({ ...usual, [field]: value }))),
     { numRuns: 500 },
   );

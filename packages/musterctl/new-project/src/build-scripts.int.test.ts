@@ -16,7 +16,7 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { writeFiles } from '@muster/project-files/testing';
 import type { Files } from '@muster/project-files/testing';
 
@@ -132,7 +132,7 @@ test('a build with a cache has the same files as a fresh one', async () => {
     return sh('find . -type f -exec sha256sum {} + | sort; cat ../cache/home/d* || true', 'work');
   };
 
-  const property = fc.asyncProperty(fc.shuffledSubarray(scripts), async (chosen) => {
+  const property = fc.property(fc.shuffledSubarray(scripts), async (chosen) => {
     const fields = chosen.length > 0 ? { scripts: { postinstall: chosen.join('; ') } } : {};
     writeFiles(root, {
       'package/package.json': manifest({ name: 'tool', version: '1.0.0', ...fields }),

@@ -6,7 +6,7 @@ import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout } from 'node:timers/promises';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const directory = fs.mkdtempSync(join(tmpdir(), 'muster-hosts-'));
 const writer = join(directory, 'writer.cjs');
@@ -73,7 +73,7 @@ test('for a power cut, the content is on disk before it gets the name, and the n
 /** Kills a writer at seeded moments, and checks the file. @returns the counts of musterd's lines */
 async function killWriters(kills: number, setup: string): Promise<Set<number>> {
   const counts = new Set<number>();
-  const delays = fc.sample(fc.noBias(fc.nat(30)), { seed: 1, numRuns: kills });
+  const delays = await fc.sample(fc.noBias(fc.nat(30)), { seed: 1, numRuns: kills });
   for (const [i, ms] of delays.entries()) {
     const child = spawn('unshare', [...unshare, `${setup}; exec ${write} hosts 900 300`], { cwd });
     // The delay begins with the first, second or third write, so that a slow machine gets to each.

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import * as fs from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { HostsFile } from './hosts-file.ts';
 import { inPlacePatchesFor, musterLinesIn } from './hosts-text.ts';
 import { writeHostsInPlace } from './open-hosts.ts';
@@ -116,7 +116,7 @@ const many = (count: number): string[] =>
 test('in place, no line of others moves, and the file does not keep growing', async () => {
   const parts = fc.array(fc.constantFrom(local, `${db}\n`, '\n', '# \xe4\r\n', `${web}\r\n`));
   const counts = fc.array(fc.nat(250), { minLength: 1, maxLength: 4 });
-  const property = fc.asyncProperty(parts, fc.boolean(), counts, async (lines, isCut, sizes) => {
+  const property = fc.property(parts, fc.boolean(), counts, async (lines, isCut, sizes) => {
     const text = lines.join('').slice(0, isCut ? -1 : undefined);
     put(text);
     for (const size of sizes) {

@@ -1,5 +1,5 @@
 import { basename, dirname, join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Root } from 'protobufjs';
 import { decodeTxnResponse, decodeWatchResponse } from './responses.ts';
 import { encodeTxnRequest } from './txn-request.ts';
@@ -43,7 +43,7 @@ const keyValue = (stored: StoredKey): object => ({
   lease: stored.lease,
 });
 
-test('a transaction has the same bytes as with the reference', () => {
+test('a transaction has the same bytes as with the reference', async () => {
   const property = fc.property(text, text, revision, lease, (key, value, at, id) => {
     const bytes = encodeTxnRequest({
       compare: [
@@ -88,10 +88,10 @@ test('a transaction has the same bytes as with the reference', () => {
       }),
     );
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
-test('the answer to a transaction is read completely, or refused if it is cut off', () => {
+test('the answer to a transaction is read completely, or refused if it is cut off', async () => {
   const property = fc.property(fc.array(storedKey), revision, fc.boolean(), (keys, at, more) => {
     const header = { cluster_id: '18446744073709551615', revision: at, raft_term: 2 };
     const page = { header, kvs: keys.map(keyValue), more, count: 300 };
@@ -108,10 +108,10 @@ test('the answer to a transaction is read completely, or refused if it is cut of
     expect(decodeTxnResponse(bytes)).toEqual({ succeeded: !more, revision: at, gets });
     expect(() => decodeTxnResponse(bytes.subarray(0, -3))).toThrow('cut off');
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
-test('the response of a watch is read completely', () => {
+test('the response of a watch is read completely', async () => {
   const property = fc.property(storedKey, storedKey, revision, (stored, before, at) => {
     const kv = keyValue(stored);
     const bytes = encode('WatchResponse', {
@@ -137,5 +137,5 @@ test('the response of a watch is read completely', () => {
       ],
     });
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });

@@ -1,6 +1,6 @@
 import { buildHostNameTable } from '@muster/core';
 import type { UnitAddressesWrite } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Planner } from '../planner/planner.ts';
 import { ChangeFinder } from '../testing/change-finder.ts';
 import { MovingCluster } from '../testing/moving-cluster.ts';
@@ -180,7 +180,7 @@ function modelOf({ units, assignments, states }: PlannedCluster, label: string) 
   };
 }
 
-test('after any events, the names are those of a simple model', () => {
+test('after any events, the names are those of a simple model', async () => {
   const files = {
     [db]: 'Ports=5432\nOnPartition=stop',
     'web@1.service': 'Ports=81',
@@ -226,5 +226,5 @@ test('after any events, the names are those of a simple model', () => {
     named.changeLeader();
     expect(named.changes()).toEqual([]);
   });
-  fc.assert(holds, { seed: 20, numRuns: 30 });
+  await fc.assert(holds, { seed: 20, numRuns: 30 });
 });

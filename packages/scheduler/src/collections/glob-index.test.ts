@@ -1,11 +1,11 @@
 import { compileGlob } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { GlobIndex } from './glob-index.ts';
 
-test('finds the same items as a comparison with every glob, after any additions and removals', () => {
+test('finds the same items as a comparison with every glob, after any additions and removals', async () => {
   const pattern = fc.string({ unit: fc.constantFrom('a', 'b', '*', '?', '\\', '['), maxLength: 5 });
   const name = fc.string({ unit: fc.constantFrom('a', 'b', '*'), maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(pattern, fc.boolean())), fc.array(name), (patterns, names) => {
       const items = patterns.map(([text]) => ({ glob: compileGlob(text) }));
       const index = new GlobIndex<(typeof items)[number]>();

@@ -1,11 +1,11 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { NamePrefixIndex } from './name-prefix-index.ts';
 
 const name = fc.stringMatching(/^[ab@é]{0,3}$/);
 
-test('finds each existing name with a prefix once, after any additions and removals', () => {
+test('finds each existing name with a prefix once, after any additions and removals', async () => {
   const step = fc.record({ name, isAdded: fc.boolean(), prefix: fc.option(name) });
-  fc.assert(
+  await fc.assert(
     fc.property(
       fc.array(name),
       fc.array(step),

@@ -1,5 +1,5 @@
 // suite: nightly
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { PlannedCluster } from '../testing/planned-cluster.ts';
 
 const G = 1024 ** 3;
@@ -246,8 +246,8 @@ class World {
   }
 }
 
-test('no machine is overcommitted, no port is used twice, and no unit is moved because of load', () => {
-  fc.assert(
+test('no machine is overcommitted, no port is used twice, and no unit is moved because of load', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 100 }), (steps) => {
       const world = new World();
       for (const [i, one] of steps.entries()) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { addUnit, markTerminated, markTerminating, removeUnit } from './host.ts';
 import { loadOf } from './load.ts';
 import { buildModel } from '../planner/incremental-model.ts';
@@ -130,7 +130,7 @@ test('the resources of a unit that has to end count until it has ended', () => {
   expect(cluster.where()).toMatchObject({ 'd.service': ['m1'] });
 });
 
-test('machines stay sorted by load after any changes and rollbacks', () => {
+test('machines stay sorted by load after any changes and rollbacks', async () => {
   const cluster = machines(4);
   const fleets = ['', 'MemoryReservation=1G', 'CPUReservation=1', 'MemoryReservation=30%'];
   for (const [i, fleet] of fleets.entries()) cluster.unit(`u${i}.service`, fleet);
@@ -146,7 +146,7 @@ test('machines stay sorted by load after any changes and rollbacks', () => {
     unit: fc.constantFrom(...fleets.map((_, i) => `u${i}.service`)),
     machine: fc.constantFrom('m1', 'm2', 'm3', 'm4'),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: 'max' }), (steps) => {
       const model = buildModel(cluster.snapshot(), new Map());
       const { index } = model;

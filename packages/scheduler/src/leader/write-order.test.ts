@@ -1,5 +1,5 @@
 import type { PlacementChange } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { orderChangesForCommit } from './write-order.ts';
 
 type Kind = 'new' | 'failover' | 'withdrawal' | 'update';
@@ -30,7 +30,7 @@ test.each(['new', 'failover'] as const)('%s: machines get 16 units each in turn'
   );
 });
 
-test('each machine keeps its changes in order, and nothing overtakes a withdrawal or an update', () => {
+test('each machine keeps its changes in order, and nothing overtakes a withdrawal or an update', async () => {
   const machines = ['a', 'b', 'c'];
   const kinds = fc.constantFrom<Kind>('new', 'new', 'new', 'failover', 'withdrawal', 'update');
   const plans = fc.array(fc.tuple(kinds, fc.constantFrom(...machines)), { minLength: 40 });
@@ -42,10 +42,10 @@ test('each machine keeps its changes in order, and nothing overtakes a withdrawa
       expect(orderChangesForCommit(changes).filter(concerns)).toEqual(changes.filter(concerns));
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
-test('neighbours that go to the same machine stay together', () => {
+test('neighbours that go to the same machine stay together', async () => {
   const plans = fc.array(fc.constantFrom('a', 'b'), { minLength: 80 });
   const property = fc.property(plans, (machines) => {
     const changes = machines.map((machine, i) => change('new', machine, i));
@@ -56,7 +56,7 @@ test('neighbours that go to the same machine stay together', () => {
     );
     expect(separated).toEqual([]);
   });
-  fc.assert(property);
+  await fc.assert(property);
 });
 
 test('new units do not join the groups of a failover', () => {

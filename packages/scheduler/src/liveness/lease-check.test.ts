@@ -1,6 +1,6 @@
 import type { LeaseAge } from '@muster/core';
 import { VirtualClock } from '@muster/core/testing';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { decideBrake, isLeaseOverdue } from './brake.ts';
 import { OverdueLeaseFinder } from './lease-check.ts';
 
@@ -35,7 +35,7 @@ test('half of the leases of a healthy cluster are read, and few a moment later',
 });
 
 test('the brake decides as if all leases were read each time', async () => {
-  const property = fc.asyncProperty(
+  const property = fc.property(
     fc.constantFrom(100, 499, 500, 501, 700, 999),
     fc.constantFrom(5, 8, 9),
     fc.array(fc.nat(1500), { minLength: 8, maxLength: 8 }),

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { addUnit, removeUnit } from '../hosts/host.ts';
 import { buildModel } from '../planner/incremental-model.ts';
 import { UnitsPerHostByGroup } from './group-counts.ts';
@@ -34,14 +34,14 @@ function resultsOf(
   }));
 }
 
-test('updated counts equal counts from scratch', () => {
+test('updated counts equal counts from scratch', async () => {
   const step = fc.record({
     unit: fc.constantFrom(...units),
     machine: fc.constantFrom(...machines),
     isAdded: fc.boolean(),
     isChecked: fc.boolean(),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
       const { hosts, specs, index, ...rest } = model();
       const { groupCounts } = index;

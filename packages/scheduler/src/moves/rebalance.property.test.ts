@@ -1,5 +1,5 @@
 import type { PlannedMove } from '@muster/core';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { findUnitConflict } from '../constraints/conflicts.ts';
 import { machineMismatch } from '../constraints/machine.ts';
 import { buildModel } from '../planner/incremental-model.ts';
@@ -154,9 +154,9 @@ function violations(cluster: PlannedCluster, { units: moved, to }: PlannedMove):
   return wrong;
 }
 
-test('every move is allowed, and after the last one there is nothing to move', () => {
+test('every move is allowed, and after the last one there is nothing to move', async () => {
   let moves = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       machines,
       units,
@@ -230,10 +230,10 @@ function applyEvent(
   }
 }
 
-test('running units keep running during a rebalance, and none runs twice that must not [nightly]', () => {
+test('running units keep running during a rebalance, and none runs twice that must not [nightly]', async () => {
   let moved = 0;
   let failed = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(
       machines,
       units.map((all) => all.map((each) => ({ ...each, state: 'active' as const }))),

@@ -1,5 +1,5 @@
 // suite: lab
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { RescheduleHistory, UnitState } from '@muster/core';
 import type { Plan } from './plan.ts';
 import { PlannedCluster as Cluster } from '../testing/planned-cluster.ts';
@@ -303,9 +303,9 @@ class Trial {
   }
 }
 
-test('a unit never moves too early or too often [nightly]', () => {
+test('a unit never moves too early or too often [nightly]', async () => {
   let moves = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 120, size: 'max' }), (steps) => {
       const trial = new Trial();
       for (const each of steps) trial.apply(each);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { buildModel } from './incremental-model.ts';
 import type { Plan } from '../placement/plan.ts';
 import { PlannedCluster as Cluster, isAccepted } from '../testing/planned-cluster.ts';
@@ -345,8 +345,8 @@ const step = fc.oneof(
   fc.record({ type: fc.constant('lose' as const), id: fc.constantFrom('m1', 'm2', 'm3') }),
 );
 
-test('units have one holder at most and no conflicts, and a second plan changes nothing', () => {
-  fc.assert(
+test('units have one holder at most and no conflicts, and a second plan changes nothing', async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
       const cluster = new Cluster();
       for (const s of steps) {

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Planner } from '../planner/planner.ts';
 import { ChangeFinder } from '../testing/change-finder.ts';
 import { MovingCluster } from '../testing/moving-cluster.ts';
@@ -60,7 +60,7 @@ test('a turn reads no more records if ten times as many units name the credentia
   expect(readsAmong(40)).toBe(readsAmong(4));
 });
 
-test('whatever happens during the turns, each plan is that which judges all units', () => {
+test('whatever happens during the turns, each plan is that which judges all units', async () => {
   const names = ['a@1', 'a@2', 'a@3', 'b', 'c', 'd@1', 'd@2'].map((name) => `${name}.service`);
   const text = fc
     .tuple(
@@ -91,7 +91,7 @@ test('whatever happens during the turns, each plan is that which judges all unit
   );
   const files = fc.tuple(...names.map((name) => fc.tuple(fc.constant(name), text)));
   const steps = fc.array(fc.tuple(fc.nat(4), event, target), { minLength: 6, maxLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(files, steps, (given, taken) => {
       const world = renewed(given);
       for (const [rounds, happen, on] of taken) {

@@ -1,7 +1,7 @@
 import { Message } from 'dbus-next';
 import DBusBuffer from 'dbus-next/lib/dbus-buffer.js';
 import { marshallMessage } from 'dbus-next/lib/marshall-compat.js';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { UnitListDecoder } from './unit-rows.ts';
 
 const runs = { seed: 1, numRuns: 200 };
@@ -17,7 +17,7 @@ function call(member: string, signature: string, body: readonly unknown[]): Mess
   });
 }
 
-test('each list of units is read as it was sent, whatever the one before was', () => {
+test('each list of units is read as it was sent, whatever the one before was', async () => {
   const rows = new UnitListDecoder();
   const unit = fc.record({
     name: fc.constantFrom('a.service', 'ab.service', 'a\\x2db.mount'),
@@ -47,7 +47,7 @@ test('each list of units is read as it was sent, whatever the one before was', (
     expect(first.map((row) => row.unit)).toEqual(units);
     expect(read().filter((row) => first.includes(row))).toHaveLength(units.length);
   });
-  fc.assert(property, runs);
+  await fc.assert(property, runs);
 });
 
 test('a list that dbus-next has decoded by itself is an error, also an empty one', () => {

@@ -1,7 +1,7 @@
 import { hash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { ExecHandle, ExecRequest, ExecResult } from '@muster/core';
 import { ManagedUnitFiles } from '../files/unit-files.ts';
 import { Podman } from '../podman/podman.ts';
@@ -140,12 +140,14 @@ function suite(): void {
       '\uffff',
       '\u{1f600}',
     ];
+    const mixed = fc.string({ unit: fc.constantFrom(...tricky) });
+    const random = fc
+      .array(fc.integer({ min: 1, max: 0xd7ff }))
+      .map((codes) => String.fromCodePoint(...codes));
     const words = [
       ...tricky,
-      ...fc.sample(fc.string({ unit: fc.constantFrom(...tricky) }), 300),
-      ...fc
-        .sample(fc.array(fc.integer({ min: 1, max: 0xd7ff })), 300)
-        .map((codes) => String.fromCodePoint(...codes)),
+      ...(await fc.sample(mixed, { numRuns: 300 })),
+      ...(await fc.sample(random, { numRuns: 300 })),
     ];
     const { stdout } = await finish(await runner.open(request(['printf', '%s\\0', ...words])));
     expect(Buffer.from(stdout, 'latin1').toString().split('\0')).toEqual([...words, '']);

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { machinesOf } from './fault.ts';
 import {
   lengthOf,
@@ -16,8 +16,8 @@ const world = layoutFor({ shape: 'own-etcd', system: 'trixie' });
 const installed = layoutFor({ shape: 'installed' });
 const cast = makeCast(['id1', 'id2', 'id3', 'id4', 'id5']);
 
-test('every schedule is possible in its lab, and has at least one fault and at most one for each machine', () => {
-  fc.assert(
+test('every schedule is possible in its lab, and has at least one fault and at most one for each machine', async () => {
+  await fc.assert(
     fc.property(
       fc.nat(),
       fc.nat(1000),
@@ -51,8 +51,8 @@ test.each([
   expect(new Set(rounds.flat().map(({ fault }) => fault.kind)).size).toBe(count);
 });
 
-test('every fourth round is an undisturbed loss, and so is every round of lost-server', () => {
-  fc.assert(
+test('every fourth round is an undisturbed loss, and so is every round of lost-server', async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.nat(250), (seed, n) => {
       expect(isLossRound(planFaults(seed, 4 * n + 2, installed))).toBe(true);
       expect(isLossRound(planFaults(seed, 4 * n + 2, world))).toBe(true);
@@ -123,8 +123,8 @@ test('requests for machines and units that do not exist are reported', () => {
   ]);
 });
 
-test('each six rounds of the scenario recovery have all operations, and no machine has two faults', () => {
-  fc.assert(
+test('each six rounds of the scenario recovery have all operations, and no machine has two faults', async () => {
+  await fc.assert(
     fc.property(fc.nat(), fc.nat(100), (seed, first) => {
       const rounds = [1, 2, 3, 4, 5, 6].map((i) => planRecovery(seed, first + i, installed));
       expect(rounds.flat().map(({ fault }) => fault.kind)).toEqual(

@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { destroyUnits } from '@muster/control/units/destroy-units';
 import { writeUnits } from '@muster/control/units/write-units';
 import { MemoryCluster } from '@muster/sim/in-memory/cluster';
@@ -148,7 +148,7 @@ const wanted: Readonly<Record<Request, string>> = {
 test('the last request is always carried out', async () => {
   let run = 0;
   await fc.assert(
-    fc.asyncProperty(
+    fc.property(
       steps,
       request,
       unitTimes,

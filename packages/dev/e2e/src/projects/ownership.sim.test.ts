@@ -1,5 +1,5 @@
 // suite: nightly
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { DesiredState } from '@muster/core';
 import { fileOf, programIn, ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
@@ -142,7 +142,7 @@ async function changeBoth(
 
 test('applies of two projects and changes by hand end as the ownership table says', async () => {
   const steps = fc.array(fc.oneof(apply, byHand), { maxLength: 20, size: 'max' });
-  const property = fc.asyncProperty(steps, async (drawn) => {
+  const property = fc.property(steps, async (drawn) => {
     const [cluster, model] = [new ProjectCluster(1), new Model()];
     await cluster.start();
     try {

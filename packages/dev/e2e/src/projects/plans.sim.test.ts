@@ -1,6 +1,6 @@
 import { isHolder } from '@muster/core';
 import type { ProjectPlanBody, UnitWriteRequest } from '@muster/protocol';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { ProjectCluster, service, template } from './project-cluster.ts';
 import type { Units } from './project-cluster.ts';
 
@@ -92,7 +92,7 @@ function unitsOf(project: Record<string, RandomUnit>, options: readonly string[]
 
 test('a rollout that is completed has used the machines that its plan named [nightly]', async () => {
   let completed = 0;
-  const property = fc.asyncProperty(randomHistory, ({ size, options, revisions }) =>
+  const property = fc.property(randomHistory, ({ size, options, revisions }) =>
     withCluster(size, async (cluster) => {
       for (const project of revisions) {
         const request = { units: unitsOf(project, options), prune: true, most: 100 };

@@ -1,5 +1,5 @@
 import { parse } from 'dotenv';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { checkEnvironmentFile, mergeVariables, variableNamesIn } from '@muster/core';
 import { readDotenv } from './read-dotenv.ts';
 
@@ -18,7 +18,7 @@ const line = fc
     [start, name, sign, quote, ...pieces, quote, end].join(''),
   );
 
-test('a file is refused, or gives the values of dotenv in a form that systemd accepts', () => {
+test('a file is refused, or gives the values of dotenv in a form that systemd accepts', async () => {
   const numRuns = 20_000;
   let accepted = 0;
   const property = fc.property(fc.array(line, { minLength: 1, maxLength: 4 }), (lines) => {
@@ -32,6 +32,6 @@ test('a file is refused, or gives the values of dotenv in a form that systemd ac
     expect(variableNamesIn(content)).toEqual([...variables.keys()].sort());
     expect(mergeVariables(content, variables).content.equals(content)).toBe(true);
   });
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
   expect(accepted).toBeGreaterThan(numRuns / 3);
 });

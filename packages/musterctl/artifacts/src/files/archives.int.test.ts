@@ -15,7 +15,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { Header } from 'tar/core/raw';
 import type { HeaderData } from 'tar/core/raw';
 import { commitSourceLocator } from '@muster/deploy/sync/commit-listing';
@@ -103,7 +103,7 @@ const generatedFile = fc.record({
 test('a disk, a commit and the archives of GNU tar and git give the same bundle', async () => {
   const formats = fc.constantFrom('gnu', 'pax', 'oldgnu');
   const files = fc.array(generatedFile, { maxLength: 12 });
-  const property = fc.asyncProperty(files, formats, fc.boolean(), async (all, format, hasRules) => {
+  const property = fc.property(files, formats, fc.boolean(), async (all, format, hasRules) => {
     clear('repo');
     writeFiles(at('repo/dist'), { first: 'x', ...(hasRules && { '.musterignore': '*.log\n' }) });
     for (const [i, { folders, kind, name, content }] of all.entries()) {
@@ -171,7 +171,7 @@ const generatedMember = fc.oneof(
 test('generated archives are refused, or read as GNU tar reads them', async () => {
   let accepted = 0;
   const members = fc.array(generatedMember, { minLength: 1, maxLength: 5 });
-  const property = fc.asyncProperty(members, async (all) => {
+  const property = fc.property(members, async (all) => {
     if (await isReadLikeGnuTar(archiveOf(...all))) accepted += 1;
   });
   await fc.assert(property, { numRuns: 200 });
@@ -199,7 +199,7 @@ test('mutated archives are refused, or read as GNU tar reads them [nightly]', as
     isZipped: fc.boolean(),
   });
   let accepted = 0;
-  const property = fc.asyncProperty(mutation, async ({ how, offset, value, ...rest }) => {
+  const property = fc.property(mutation, async ({ how, offset, value, ...rest }) => {
     const original = originals[rest.format] ?? Buffer.alloc(512);
     const start = (rest.block % (original.length / 512)) * 512;
     const [before, after] = [original.subarray(0, start), original.subarray(start + 512)];

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import type { Terminal } from '../output/terminal.ts';
 import { defineProgram } from '../../../cli/src/program.ts';
 import { UsageError } from './errors.ts';
@@ -49,12 +49,12 @@ describe.each(['musterctl', 'fleetctl'] as const)(
       }
     };
 
-    test('are accepted, or refused with a UsageError', () => {
-      fc.assert(fc.property(fc.array(word), (words) => void read(words)));
+    test('are accepted, or refused with a UsageError', async () => {
+      await fc.assert(fc.property(fc.array(word), (words) => void read(words)));
     });
 
-    test('do not change when they are normalized again', () => {
-      fc.assert(
+    test('do not change when they are normalized again', async () => {
+      await fc.assert(
         fc.property(fc.array(word), (words) => {
           const once = read(words);
           expect(once === null ? null : read(once)).toEqual(once);
@@ -62,8 +62,8 @@ describe.each(['musterctl', 'fleetctl'] as const)(
       );
     });
 
-    test('stay unchanged after --', () => {
-      fc.assert(
+    test('stay unchanged after --', async () => {
+      await fc.assert(
         fc.property(fc.array(word), (words) => {
           const read1 = read(['list-units', '--', ...words]);
           expect(read1).toEqual(['list-units', '--', ...words]);

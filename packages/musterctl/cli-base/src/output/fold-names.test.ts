@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { expandBraces } from '../args/expand-braces.ts';
 import { foldInstanceNames, shortNameList } from './fold-names.ts';
 
@@ -12,7 +12,7 @@ test('instances are folded in the order of their numbers', () => {
   expect(shortNameList(names, 1)).toBe('web@.service and 5 more');
 });
 
-test('folded names expand to the same names', () => {
+test('folded names expand to the same names', async () => {
   const instance = fc.oneof(fc.nat(12), fc.constantFrom('', '01', 'a.b', 'x@y', '1e1'));
   const name = fc
     .tuple(fc.constantFrom('a', 'a@'), instance, fc.constantFrom('.service', '.timer'))
@@ -20,5 +20,5 @@ test('folded names expand to the same names', () => {
   const property = fc.property(fc.uniqueArray(name, { maxLength: 50, size: 'max' }), (names) => {
     expect(foldInstanceNames(names).flatMap(expandBraces).sort()).toEqual(names.toSorted());
   });
-  fc.assert(property, { seed: 1 });
+  await fc.assert(property, { seed: 1 });
 });

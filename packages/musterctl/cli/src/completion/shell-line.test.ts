@@ -1,4 +1,4 @@
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { parseShellLine, quoteCompletion } from './shell-line.ts';
 
 const breaks = ' \t\n"\'@><=;|&(:';
@@ -23,9 +23,9 @@ test.each([
   expect(parseShellLine(line, breaks)).toEqual({ words, kept, quote });
 });
 
-test('a quoted word is parsed to the same word, whichever quote is open', () => {
+test('a quoted word is parsed to the same word, whichever quote is open', async () => {
   const quotes = fc.constantFrom<'' | "'" | '"'>('', "'", '"');
-  fc.assert(
+  await fc.assert(
     fc.property(fc.string({ minLength: 1, unit: 'grapheme' }), quotes, (text, quote) => {
       fc.pre(!text.includes('\n') || quote !== '');
       const quoted = quoteCompletion(text, quote);

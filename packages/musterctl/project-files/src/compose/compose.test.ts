@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { optionValues, parseUnitFile } from '@muster/core';
 import { diskFileReader } from '../directory/disk-tree.ts';
 import { formatProblem } from '../directory/problems.ts';
@@ -209,7 +209,7 @@ test('a build warns of .env in its context, and sync refuses it', () => {
   expect(read(text, {}, { buildMode: 'refuse' }).problems.join()).toContain('sync builds nothing');
 });
 
-test('no value adds a line to a unit, or swallows one', () => {
+test('no value adds a line to a unit, or swallows one', async () => {
   const unit = fc.constantFrom('\n', '\r', '\\', '"', "'", ' ', '%', '$$', '#', '[X]', 'Evil=1');
   const keysOf = (text: string) => parseUnitFile(text).options.map((o) => `${o.section} ${o.name}`);
   const services = (text: string) =>
@@ -229,7 +229,7 @@ test('no value adds a line to a unit, or swallows one', () => {
         keysOf(found.web).join() === keysOf(usual[i]?.web ?? '').join(),
     ),
   );
-  fc.assert(property, { numRuns: 50 });
+  await fc.assert(property, { numRuns: 50 });
 });
 
 test.each([
