@@ -67,6 +67,8 @@ function forward(
     const { method, url: path, headers } = incoming;
     const outgoing = request({ socketPath, method, path, headers, agent: false }, (answer) => {
       answered(answer.statusCode ?? null);
+      // musterctl may have ended meanwhile, and `pipeline` throws for a closed destination.
+      if (response.destroyed) return void answer.destroy();
       pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers), () => {});
     });
     outgoing.on('error', () => {

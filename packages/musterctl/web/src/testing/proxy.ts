@@ -13,6 +13,8 @@ export async function startProxy(socketPath: string): Promise<{ url: string; clo
     const upstream = request(
       { socketPath, method, headers, path: url.slice(prefix.length), agent: false },
       (answer) => {
+        // The browser may have left meanwhile, and `pipeline` throws for a closed destination.
+        if (res.destroyed) return void answer.destroy();
         res.writeHead(answer.statusCode ?? 502, answer.headers).flushHeaders();
         pipeline(answer, res, () => {});
       },
