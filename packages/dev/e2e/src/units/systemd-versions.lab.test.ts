@@ -48,7 +48,8 @@ describe.each(labSystems)('on machines of %s', (system) => {
   // On the host, these suites run anyway.
   if (system !== 'host') {
     test('the contract suites of packages/systemd pass', async () => {
-      const jest = 'node node_modules/jest/bin/jest.js "packages/systemd/.*int.test"';
+      // Debian's own Node.js is too old for muster.
+      const jest = '/opt/node/bin/node node_modules/jest/bin/jest.js "packages/systemd/.*int.test"';
       const { stdout, stderr } = await cluster.lab.try(1, `cd '${repository}' && ${jest}`);
       // All tests have to run: skipped ones would not be noticed.
       const isDone = /^Tests: +(\d+) passed, \1 total$/m.test(stderr);
