@@ -27,12 +27,14 @@ let ci: ApiClient;
 /** The same admin as `kim`, at a server that does not lead. */
 let kimAtSecond: ApiClient;
 
-const release = (): void => writeFileSync(`${top}/go`, '');
+// A build waits while this file exists, so that one that starts during the cleanup cannot wait forever.
+const hold = (): void => writeFileSync(`${top}/hold`, '');
+const release = (): void => rmSync(`${top}/hold`, { force: true });
 const countRuns = (): number => readFileSync(`${top}/runs`).length;
 const newId = (): string => randomBytes(8).toString('hex');
 
 function jobOf(changes: Partial<BuildJob> = {}): BuildJob {
-  const wait = `until test -e ${top}/go || ! test -e ${top}; do sleep 0.05; done`;
+  const wait = `while test -e ${top}/hold; do sleep 0.05; done`;
   return {
     architecture: 'x86-64',
     command: `echo >>${top}/runs; echo begun; ${wait}; mkdir dist; date +%N >dist/page`,
@@ -77,6 +79,7 @@ const storedKeys = async (): Promise<string[]> =>
 beforeEach(async () => {
   top = mkdtempSync(`${tmpdir()}/muster-driven-`);
   mkdirSync(`${top}/sources`);
+  hold();
   cluster = await TrustedCluster.open();
   cluster.placed.behaviour = () => 'runs';
   const open = cluster.runner.open.bind(cluster.runner);
