@@ -271,6 +271,7 @@ describe('[nightly] with other tools', () => {
   test.each([
     ['npm@11', 'file:./tool.tgz'],
     ['npm@11', './tool.tar.gz'],
+    ['npm@11', './tool.tar'],
     ['pnpm@12', 'file:./tool.tgz'],
     ['yarn@1', 'file:./tool.tgz'],
     ['yarn@3', 'file:./tool.tgz'],

@@ -367,7 +367,7 @@ dependencies_key() {
   local inputs=(
     -name package.json -o -name package-lock.json -o -name npm-shrinkwrap.json -o -name 'pnpm-*.yaml'
     -o -name yarn.lock -o -name 'bun.lock*' -o -name bunfig.toml -o -name .npmrc -o -name '.yarnrc*'
-    -o -name '.pnpmfile.*' -o -name '*.patch' -o -name '*.tgz' -o -name '*.tar.gz' -o -path './.yarn/*'
+    -o -name '.pnpmfile.*' -o -name '*.patch' -o -name '*.tgz' -o -name '*.tar.gz' -o -name '*.tar' -o -path './.yarn/*'
   )
   # Any file may belong to a local package, of which the installation can have a copy.
   if any_manifest_has '": *"file:|"injected"' || grep -qsiE '[ @]file:|inject-?workspace' pnpm-*.yaml yarn.lock bun.lock .npmrc; then
@@ -387,7 +387,7 @@ dependencies_key() {
 clean_yarn_cache_if_archives_changed() {
   local record=$BUILD_CACHE/archives sums
   [[ ${versions[yarn]} == [0-3].* ]] || return 0
-  sums=$(find . -name node_modules -prune -o -type f \( -name '*.tgz' -o -name '*.tar.gz' \) -print0 |
+  sums=$(find . -name node_modules -prune -o -type f \( -name '*.tgz' -o -name '*.tar.gz' -o -name '*.tar' \) -print0 |
     LC_ALL=C sort -z | xargs -0 -r sha256sum)
   [[ $sums != "$(cat "$record" 2>/dev/null)" ]] || return 0
   # The variable protects a .yarn/cache that belongs to the sources.
