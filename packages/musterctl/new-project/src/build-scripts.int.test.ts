@@ -290,6 +290,26 @@ describe('[nightly] with other tools', () => {
   });
 
   test.each([
+    ['npm@11', './tool'],
+    ['pnpm@12', './tool'],
+    ['yarn@1', './tool'],
+    ['yarn@1', 'file:./tool'],
+    ['yarn@4', './tool'],
+    ['bun@1', './tool'],
+  ])('%s installs the changed folder %s', async (packageManager, tool) => {
+    const files = {
+      'package.json': manifest({ packageManager, dependencies: { tool } }),
+      // With this setting npm copies the folder too, as Yarn and Bun do.
+      '.npmrc': 'install-links=true',
+      'tool/package.json': manifest({ name: 'tool', version: '1.0.0' }),
+    };
+    for (const text of ['old', 'new']) {
+      await build({ ...files, 'tool/text': text });
+      expect(read('work/node_modules/tool/text')).toBe(text);
+    }
+  });
+
+  test.each([
     ['npm@11', '*', 'builds'],
     ['yarn@1', '*', 'builds'],
     ['yarn@4', '^1.0.0', 'builds'],

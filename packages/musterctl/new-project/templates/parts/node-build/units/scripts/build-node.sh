@@ -273,9 +273,17 @@ function findInstallScript() {
     .find((name) => !selfContainedPackages.includes(name));
 }
 
+// Returns a package that has a path such as "./tool" in place of a version, which means "file:./tool".
+function findPathDependency() {
+  return ownPackages().find((folder) => {
+    const { overrides, resolutions } = manifestOf(folder);
+    return /:"\.\.?[/"]/.test(JSON.stringify([dependenciesOf(folder, true), overrides, resolutions]));
+  });
+}
+
 const functions = {
-  buildOrder, checkSiblings, chooseManager, chooseVersion, findInstallScript, lockFileOf,
-  removeDevDependencies,
+  buildOrder, checkSiblings, chooseManager, chooseVersion, findInstallScript, findPathDependency,
+  lockFileOf, removeDevDependencies,
 };
 const [name, ...values] = process.argv.slice(2);
 for (const line of [functions[name](...values) ?? []].flat()) console.log(String(line));
@@ -370,7 +378,8 @@ dependencies_key() {
     -o -name '.pnpmfile.*' -o -name '*.patch' -o -name '*.tgz' -o -name '*.tar.gz' -o -name '*.tar' -o -path './.yarn/*'
   )
   # Any file may belong to a local package, of which the installation can have a copy.
-  if any_manifest_has '": *"file:|"injected"' || grep -qsiE '[ @]file:|inject-?workspace' pnpm-*.yaml yarn.lock bun.lock .npmrc; then
+  if any_manifest_has '": *"file:|"injected"' || [[ -n $(project findPathDependency) ]] ||
+    grep -qsiE '[ @]file:|inject-?workspace' pnpm-*.yaml yarn.lock bun.lock .npmrc; then
     inputs=(-true)
   fi
 
