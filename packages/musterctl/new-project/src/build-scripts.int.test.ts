@@ -62,6 +62,15 @@ async function lock(files: Files, command: string): Promise<void> {
   await sh(`${command}; find . -name node_modules -prune -exec rm -r {} +`, 'sources');
 }
 
+/** Puts version 1.0.0 of a package into the sources as an archive, with `text` in a file. */
+async function packTool(archive: string, text: string): Promise<void> {
+  writeFiles(root, {
+    'package/package.json': manifest({ name: 'tool', version: '1.0.0' }),
+    'package/text': text,
+  });
+  await sh(`tar czf sources/${archive} package`, '.');
+}
+
 const manifest = (fields: object): string => JSON.stringify({ private: true, ...fields });
 const versionOfMs = (folder = 'work') => sh(`node -p 'require("ms/package.json").version'`, folder);
 
@@ -270,8 +279,8 @@ describe('[nightly] with other tools', () => {
 
   test.each([
     ['npm@11', 'file:./tool.tgz'],
-    ['npm@11', './tool.tar.gz'],
-    ['npm@11', './tool.tar'],
+    ['npm@11', 'tool.tar.gz'],
+    ['npm@11', 'tool.tar'],
     ['pnpm@12', 'file:./tool.tgz'],
     ['yarn@1', 'file:./tool.tgz'],
     ['yarn@3', 'file:./tool.tgz'],
@@ -279,20 +288,32 @@ describe('[nightly] with other tools', () => {
     ['bun@1', 'file:./tool.tgz'],
   ])('%s installs a changed %s whose version is the same', async (packageManager, tool) => {
     for (const text of ['old', 'new']) {
-      writeFiles(root, {
-        'package/package.json': manifest({ name: 'tool', version: '1.0.0' }),
-        'package/text': text,
-      });
-      await sh(`tar czf sources/${path.basename(tool)} package`, '.');
+      await packTool(path.basename(tool), text);
       await build({ 'package.json': manifest({ packageManager, dependencies: { tool } }) });
       expect(read('work/node_modules/tool/text')).toBe(text);
     }
   });
 
   test.each([
+    ['npm', 'npm'],
+    ['bun', 'npx --yes bun@1'],
+  ])('%s refuses an archive that has changed since the lock file', async (name, command) => {
+    await packTool('tool.tgz', 'old');
+    await lock({ 'package.json': manifest({}) }, `${command} install ./tool.tgz`);
+    await build();
+
+    await packTool('tool.tgz', 'new');
+    await expect(build()).rejects.toThrow(`Run "${name} install ./tool.tgz"`);
+    await lock({}, `${command} install ./tool.tgz`);
+    await build();
+    expect(read('work/node_modules/tool/text')).toBe('new');
+  });
+
+  test.each([
     ['npm@11', './tool'],
     ['pnpm@12', './tool'],
     ['yarn@1', './tool'],
+    ['yarn@1', 'tool/'],
     ['yarn@1', 'file:./tool'],
     ['yarn@4', './tool'],
     ['bun@1', './tool'],

@@ -26,6 +26,7 @@ unset NODE_OPTIONS
 # project FUNCTION ARGUMENT...: prints the result of a function below, one line for each item.
 project() {
   node - "$@" <<'JS'
+const crypto = require('crypto');
 const fs = require('fs');
 const path = require('path');
 const semver = require(`${process.env.NPM_HOME}/node_modules/semver`);
@@ -213,6 +214,20 @@ function checkSiblings(manager) {
   }
 }
 
+// npm and Bun would take the contents that the lock file names from their cache, and never read the archive.
+function checkLocalArchives(manager) {
+  const entry = {
+    npm: /"(?:resolved|version)": "file:([^"]+)",\s+"integrity": "(sha\d+)-([^" ]+)/g,
+    bun: /\["@?[^"@]+@([^"]+)", \{.*\}, "(sha\d+)-([^"]+)"\]/g,
+  }[manager];
+  const lockFile = lockFileOf(manager);
+  for (const [, file, algorithm, sum] of entry ? read(lockFile).matchAll(entry) : []) {
+    if (!fs.existsSync(file)) continue;
+    if (crypto.createHash(algorithm).update(fs.readFileSync(file)).digest('base64') === sum) continue;
+    fail(`${file} has changed since ${lockFile} was written. Run "${manager} install ./${path.normalize(file)}", and commit the lock file.`);
+  }
+}
+
 // Returns the folders in which to run the script "build", each after those that it needs.
 function buildOrder(member) {
   const hasBuild = (folder) => Boolean(manifestOf(folder).scripts?.build);
@@ -277,13 +292,13 @@ function findInstallScript() {
 function findPathDependency() {
   return ownPackages().find((folder) => {
     const { overrides, resolutions } = manifestOf(folder);
-    return /:"\.\.?[/"]/.test(JSON.stringify([dependenciesOf(folder, true), overrides, resolutions]));
+    return /:"(?:\.|[^":]*\/)/.test(JSON.stringify([dependenciesOf(folder, true), overrides, resolutions]));
   });
 }
 
 const functions = {
-  buildOrder, checkSiblings, chooseManager, chooseVersion, findInstallScript, findPathDependency,
-  lockFileOf, removeDevDependencies,
+  buildOrder, checkLocalArchives, checkSiblings, chooseManager, chooseVersion, findInstallScript,
+  findPathDependency, lockFileOf, removeDevDependencies,
 };
 const [name, ...values] = process.argv.slice(2);
 for (const line of [functions[name](...values) ?? []].flat()) console.log(String(line));
@@ -433,6 +448,7 @@ run_install() {
 install_dependencies() {
   local lock_file script
   project checkSiblings "$manager"
+  project checkLocalArchives "$manager"
   lock_file=$(project lockFileOf "$manager")
   if [[ -z $lock_file ]]; then
     echo 'There is no lock file, so the newest versions are installed. Commit one to get those that you have tested.'
