@@ -112,5 +112,5 @@ function afterGlobalOptions({ options }: Command, argv: readonly string[]): read
 function withoutValues(message: string): string {
   return message
     .replace(/^(error: too many arguments.*? but got \d+): [^]*/, '$1.\n')
-    .replace(/^(error: unknown option '--[^=]*)=[^]*'/, "$1'");
+    .replace(/^(error: unknown option '-[^=]*)=[^]*'/, "$1'");
 }

@@ -171,6 +171,7 @@ error: nothing was stored
     [['start'], 2, "error: missing required argument 'unit'\n"],
     [['list-units', '--nope'], 2, "error: unknown option '--nope'\n"],
     [['list-units', "--nope=se'cret"], 2, "error: unknown option '--nope'\n"],
+    [['list-units', '-xyz=secret'], 2, "error: unknown option '-xyz'\n"],
     [
       ['list-units', '--fields', 'unit,foo'],
       2,
