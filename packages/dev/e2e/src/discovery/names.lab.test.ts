@@ -80,5 +80,7 @@ test('after a power cut all clients find the new copy, and a sticky unit waits f
   await cluster.settled();
   await cluster.waitForActive('db.service', [machine], 30_000, via);
   const lookup = 'getent hosts web.muster localhost';
-  await untilPrinted(lab, machine, lookup, await lab.sh(via, lookup));
+  // If web has moved to `via`, its address is also machine.muster there, and only there.
+  const expected = (await lab.sh(via, lookup)).replace(/ machine\.muster$/m, '');
+  await untilPrinted(lab, machine, lookup, expected);
 });
