@@ -16,7 +16,7 @@ import {
 import { silentLog } from '../../../../registry/src/fake-registry.ts';
 import { get } from '../../../../registry/src/store/store.ts';
 import { packagedEtcd } from '../../../../registry/src/testing/packaged-etcd.ts';
-import { keys, writeToNewDirectory } from './sample-store.ts';
+import { keys, writeToNewDirectory } from './testing/sample-store.ts';
 
 jest.setTimeout(120_000);
 

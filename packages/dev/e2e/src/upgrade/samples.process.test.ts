@@ -15,16 +15,16 @@ import { parseCaRecord, parseTokenRecord } from '../../../../registry/src/record
 import type { RecordKind } from '../../../../registry/src/records/kind.ts';
 import { recordKinds } from '../../../../registry/src/records/kinds.ts';
 import { parseCheckpoint } from '../../../../systemd/src/manager/checkpoint-store.ts';
-import { planAgentTasks } from './sample-agent.ts';
-import { serveSample } from './sample-api.ts';
-import { canLoad, loadStateFile } from './sample-state-files.ts';
+import { planAgentTasks } from './testing/sample-agent.ts';
+import { serveSample } from './testing/sample-api.ts';
+import { canLoad, loadStateFile } from './testing/sample-state-files.ts';
 import {
   keys,
   openSampleStore,
   openServerRegistry,
   serverOf,
   writeToNewDirectory,
-} from './sample-store.ts';
+} from './testing/sample-store.ts';
 
 jest.setTimeout(120_000);
 

@@ -13,15 +13,15 @@ import {
   openNumberMapFile,
   readMembership,
   recordFile,
-} from '../../../../host/src/index.ts';
-import { FirewallPolicySource } from '../../../../network/src/firewall/policy-source.ts';
-import { IsolationPolicySource } from '../../../../network/src/isolation/policy-source.ts';
-import { openBundleTimestampsFile } from '../../../../provision/src/files/store-files.ts';
-import { MountPointCleaner } from '../../../../provision/src/mount-points.ts';
-import { silentLog } from '../../../../registry/src/fake-registry.ts';
-import { trackFullBackupTime } from '../../../../servers/src/create-backups.ts';
-import { MachineAddressFile } from '../../../../servers/src/notices/known-machines.ts';
-import { RevocationFile } from '../../../../servers/src/notices/revocation-file.ts';
+} from '../../../../../host/src/index.ts';
+import { FirewallPolicySource } from '../../../../../network/src/firewall/policy-source.ts';
+import { IsolationPolicySource } from '../../../../../network/src/isolation/policy-source.ts';
+import { openBundleTimestampsFile } from '../../../../../provision/src/files/store-files.ts';
+import { MountPointCleaner } from '../../../../../provision/src/mount-points.ts';
+import { silentLog } from '../../../../../registry/src/fake-registry.ts';
+import { trackFullBackupTime } from '../../../../../servers/src/create-backups.ts';
+import { MachineAddressFile } from '../../../../../servers/src/notices/known-machines.ts';
+import { RevocationFile } from '../../../../../servers/src/notices/revocation-file.ts';
 
 const log = silentLog();
 

@@ -2,12 +2,12 @@ import { join } from 'node:path';
 import type { ClusterSnapshot } from '@muster/core';
 import type { SampleMachine } from '@muster/lab/samples/sample';
 import { FileCheckpointStore } from '@muster/systemd';
-import { planUnitTask } from '../../../../agent/src/decide/plan.ts';
-import type { UnitTask } from '../../../../agent/src/decide/unit-task.ts';
-import { EtcdIdentityFile } from '../../../../host/src/index.ts';
-import { silentLog } from '../../../../registry/src/fake-registry.ts';
-import { readRunMark } from '../../../../systemd/src/files/run-marks.ts';
-import { ManagedUnitFiles } from '../../../../systemd/src/files/unit-files.ts';
+import { planUnitTask } from '../../../../../agent/src/decide/plan.ts';
+import type { UnitTask } from '../../../../../agent/src/decide/unit-task.ts';
+import { EtcdIdentityFile } from '../../../../../host/src/index.ts';
+import { silentLog } from '../../../../../registry/src/fake-registry.ts';
+import { readRunMark } from '../../../../../systemd/src/files/run-marks.ts';
+import { ManagedUnitFiles } from '../../../../../systemd/src/files/unit-files.ts';
 import { writeToNewDirectory } from './sample-store.ts';
 
 /**

@@ -5,12 +5,12 @@ import type { Clock, UnitInspector } from '@muster/core';
 import type { BundleStore } from '@muster/core/files';
 import type { Sample } from '@muster/lab/samples/sample';
 import { eventKey } from '@muster/registry';
-import { restoreBundles, unpackBackup } from '../../../../cluster-backup/src/index.ts';
-import { openBundleStore } from '../../../../files/src/index.ts';
-import { builtPrograms } from '../../../../musterctl/cli/src/testing/built-programs.ts';
-import { silentLog } from '../../../../registry/src/fake-registry.ts';
-import { realClock } from '../../../../registry/src/store/real-clock.ts';
-import { createExplainer } from '../../../../scheduler/src/explain/explainer.ts';
+import { restoreBundles, unpackBackup } from '../../../../../cluster-backup/src/index.ts';
+import { openBundleStore } from '../../../../../files/src/index.ts';
+import { builtPrograms } from '../../../../../musterctl/cli/src/testing/built-programs.ts';
+import { silentLog } from '../../../../../registry/src/fake-registry.ts';
+import { realClock } from '../../../../../registry/src/store/real-clock.ts';
+import { createExplainer } from '../../../../../scheduler/src/explain/explainer.ts';
 import {
   openSampleStore,
   openServerRegistry,

@@ -4,7 +4,7 @@ import type { Clock } from '@muster/core';
 import type { Files, Sample } from '@muster/lab/samples/sample';
 import { MemoryStore, openFakeRegistry } from '@muster/registry';
 import type { Registry } from '@muster/registry';
-import { createKeyBuilder } from '../../../../registry/src/records/keys.ts';
+import { createKeyBuilder } from '../../../../../registry/src/records/keys.ts';
 
 export const keys = createKeyBuilder('/muster');
 
