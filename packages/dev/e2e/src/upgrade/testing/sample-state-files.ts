@@ -9,7 +9,6 @@ import {
   AssignmentFile,
   EtcdIdentityFile,
   MachineLeaseFile,
-  openKeptUnitsFile,
   openNumberMapFile,
   readMembership,
   recordFile,
@@ -35,7 +34,6 @@ const loaders: Readonly<Record<string, Loader>> = {
   'full-backup.json': loadFullBackupTime,
   'images.json': (state) => loadNumbers(join(state, 'images.json')),
   'isolation.json': loadIsolation,
-  'kept.json': async (state) => Object.fromEntries(await openKeptUnitsFile(state).load()),
   'known-store.json': (state) => new EtcdIdentityFile(state).load(),
   'lease.json': (state) => new MachineLeaseFile({ state, runtime: state }, log).load(),
   'machines.json': async (state) => ({ machines: await new MachineAddressFile(state).load() }),
@@ -44,7 +42,6 @@ const loaders: Readonly<Record<string, Loader>> = {
   'notes.json': (state) => recordFile(join(state, 'notes.json'), readMachineNotes).load(),
   'ports.json': (state) => loadNumbers(join(state, 'ports.json')),
   'revocations.json': async (state) => ({ revocations: await new RevocationFile(state).load() }),
-  'up.json': (state) => loadNumbers(join(state, 'up.json')),
 };
 
 /** `MajorityAlerts` shows nobody what it has read, and replaces the file as soon as etcd answers. */
