@@ -49,7 +49,7 @@ const selfDescriptionOperations = defineOperations({
       summary:
         "Returns the version and state of this musterd, and the caller's role. It works without etcd.",
       isLocal: true,
-      handle: ({ caller: { role, project, logs } }, { self, standing }): VersionBody => ({
+      handle: ({ caller: { role, project, logs } }, { self, standing, hasAgent }): VersionBody => ({
         version: self.version,
         recordVersion,
         machine: self.machineId,
@@ -57,6 +57,7 @@ const selfDescriptionOperations = defineOperations({
         ...(role === null ? {} : { role }),
         ...(project === undefined ? {} : { project }),
         ...(logs === undefined ? {} : { logs }),
+        ...(hasAgent === false && { hasAgent }),
         ...(standing === undefined ? {} : { standing: standing() }),
       }),
     },

@@ -54,7 +54,8 @@ export async function joinCluster(options: JoinOptions): Promise<IssuedCertifica
   const { fingerprint, secret } = splitJoinToken(options.token);
   const { url, ca } = await findServer(addresses, { fingerprint, owner: 'this token' }, options);
   const tls = { ca, servername: serverName };
-  const client = createApiClient({ endpoint: url, tls, timeoutMs, ...(dialer && { dialer }) });
+  const settings = { tls, timeoutMs, checksVersion: machine !== undefined };
+  const client = createApiClient({ endpoint: url, ...settings, ...(dialer && { dialer }) });
   try {
     return await client.join({
       secret,

@@ -1,6 +1,6 @@
 import { request as httpRequest } from 'node:http';
 import type { Agent, ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
-import { tryOrNull } from '@muster/core';
+import { isUnsupportedVersion, manualPage, previousRelease } from '@muster/core';
 import { ApiError } from './api-error.ts';
 import { parseEndpoints, unreachableError, UnreachableError } from './endpoint.ts';
 import type { ClientTls, Endpoint, ConnectionTarget } from './endpoint.ts';
@@ -16,6 +16,8 @@ export interface ApiClientOptions extends ConnectionTarget {
   readonly user?: string;
   /** Limits an admin to the rights of a deployer of this project. */
   readonly asDeployer?: string;
+  /** Refuses to write to a musterd that is older than the previous release. */
+  readonly checksVersion?: boolean;
   readonly fallback?: Fallback;
   /** A request fails when the server sends nothing for this long. */
   readonly timeoutMs?: number;
@@ -55,8 +57,8 @@ export interface TransportOptions extends Destination {
   readonly user: string | null;
   /** Set if the caller has limited itself to a deployer's rights with `--as-deployer`. */
   readonly asDeployer: string | undefined;
-  /** The endpoints that are known to honour `asDeployer`. */
-  readonly confirmedEndpoints: Set<string>;
+  /** The endpoints whose musterd may get writes. Null if the client does not check that. */
+  readonly confirmedEndpoints: Set<string> | null;
   /** If not null, it is called with one log line for each response. */
   readonly trace: ((text: string) => void) | null;
   /** Opens and reuses the connections of a dialer. */
@@ -95,7 +97,8 @@ export interface HttpRequestSpec {
 /** @throws {BadEndpointError} */
 export function createTransport(options: ApiClientOptions): TransportOptions {
   const { user = null, trace = null, fallback, dialer, asDeployer, pool } = options;
-  const caller = { user, asDeployer, confirmedEndpoints: new Set<string>() };
+  const confirmedEndpoints = options.checksVersion === true ? new Set<string>() : null;
+  const caller = { user, asDeployer, confirmedEndpoints };
   const connections = { pool, agent: null, kept: null };
   const direct = { ...destinationOf(options), ...caller, ...connections, trace, fallback };
   if (dialer === undefined)
@@ -192,6 +195,7 @@ export async function getViaLocalSocket(
     throw unreachableError(endpoint, cause);
   });
   trace?.(`GET ${path} ${status} after ${Math.round((process.uptime() - begun) * 1000)} ms`);
+  confirmVersion({ ...options, endpoint }, headers.get('server'));
   return switchToFallback(options, { endpoint, fallback }, status, headers.get('muster-cluster'))
     ? null
     : { status, text };
@@ -232,8 +236,9 @@ async function sendToFirst(
 }
 
 /**
- * Verifies through `/v1/version` that an endpoint supports the header `Muster-Deployer`, before any
- * other request. An older musterd would ignore the header and act with an admin's rights.
+ * Finds out an endpoint's version before the first write, because an unsupported musterd would store
+ * options that it ignores. Each response names the version, so only a write that comes first costs
+ * an extra request.
  * @throws {ApiError} `older-version`
  */
 async function sendChecked(
@@ -241,24 +246,37 @@ async function sendChecked(
   call: HttpRequestSpec,
   limitMs: number | null,
 ): Promise<IncomingMessage> {
-  if (current.asDeployer === undefined) return sendOnce(current, call, limitMs);
   // Another request may change the destination while this one waits.
   const options = { ...current };
-  const { asDeployer, confirmedEndpoints, endpoint } = current;
-  if (!confirmedEndpoints.has(endpoint.shown)) {
+  const { confirmedEndpoints, endpoint } = options;
+
+  const isWrite = call.method !== 'GET' && call.isReadOnly !== true;
+  if (isWrite && confirmedEndpoints?.has(endpoint.shown) === false) {
     const silenceMs = call.responseMs ?? call.silenceMs;
     const question = { method: 'GET', path: '/v1/version', silenceMs, signal: call.signal };
-    const response = await sendOnce(options, question, limitMs);
-    if (response.statusCode !== 200) return response;
-    const pieces: Uint8Array[] = [];
-    for await (const piece of readResponseBody(options, response)) pieces.push(piece);
-    if (tryOrNull(() => JSON.parse(Buffer.concat(pieces).toString()).project) !== asDeployer) {
-      const message = `the musterd at ${endpoint.shown} would ignore --as-deployer, so nothing was sent: upgrade it`;
+    const answer = await sendOnce(options, question, limitMs);
+    await Array.fromAsync(readResponseBody(options, answer));
+    const server = answer.headers['server'];
+    if (!confirmVersion(options, server)) {
+      const message = `${endpoint.shown} runs ${String(server)}, which is too old for this musterctl, so nothing was changed: upgrade the cluster to ${previousRelease.version} first, see ${manualPage('docs/guides/upgrade.md')}`;
       throw new ApiError(409, { error: { code: 'older-version', message } });
     }
-    confirmedEndpoints.add(endpoint.shown);
   }
-  return sendOnce(options, call, limitMs);
+
+  const response = await sendOnce(options, call, limitMs);
+  confirmVersion(options, response.headers['server']);
+  return response;
+}
+
+/** Notes and returns whether the header `Server`, such as `musterd/0.7.0`, permits writes. */
+function confirmVersion(
+  { confirmedEndpoints, endpoint }: TransportOptions,
+  server: string | readonly string[] | undefined,
+): boolean {
+  const version = /^musterd\/(.+)/.exec(String(server))?.[1];
+  if (version !== undefined && isUnsupportedVersion(version)) return false;
+  confirmedEndpoints?.add(endpoint.shown);
+  return true;
 }
 
 function setTimeouts(request: ClientRequest, endpoint: Endpoint, call: HttpRequestSpec): void {

@@ -1,5 +1,4 @@
 export { createBackupEncryption } from './age.ts';
-export { backupFormatVersion } from './manifest.ts';
 export type { BackupManifest, MissingBundle } from './manifest.ts';
 export { packBackup } from './pack.ts';
 export type { BundleToPack } from './pack.ts';

@@ -1,10 +1,9 @@
+import { storeFormat } from '@muster/core';
 import type { Digest } from '@muster/core/files';
-
-/** The version of the layout of a backup. A backup with a newer one is refused. */
-export const backupFormatVersion = 1;
 
 /** The content of `manifest.json`, the first file of a backup. */
 export interface BackupManifest {
+  /** That of the store, so that a release refuses data that it would distrust after the restore. */
   readonly format: number;
   /** The contents of the backup. `files` means that it also has the bundles of `Files=`. */
   readonly parts: readonly ('etcd' | 'files')[];
@@ -38,7 +37,9 @@ export function isBackupManifest(json: unknown): json is BackupManifest {
   const { id, name } = fieldsOf(cluster);
   const { muster, etcd } = fieldsOf(versions);
   return (
-    format === backupFormatVersion &&
+    typeof format === 'number' &&
+    format >= 1 &&
+    format <= storeFormat &&
     Number.isSafeInteger(savedAt) &&
     areTexts(parts) &&
     areTexts([id, name, prefix, muster, etcd]) &&

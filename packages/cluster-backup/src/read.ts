@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises';
 import { pipeline } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { createGunzip } from 'node:zlib';
-import { InvalidInputError, messageOf, MusterError, tryOrNull } from '@muster/core';
+import { InvalidInputError, messageOf, MusterError, storeFormat, tryOrNull } from '@muster/core';
 import { parseManifest, bundleLimits } from '@muster/core/files';
 import type { Digest, Manifest } from '@muster/core/files';
 import { Header } from 'tar/core/raw';
@@ -17,7 +17,7 @@ import {
   tarBlockBytes,
   tarPaddingAfter,
 } from './layout.ts';
-import { backupFormatVersion, backupVersionOf, isBackupManifest } from './manifest.ts';
+import { backupVersionOf, isBackupManifest } from './manifest.ts';
 import type { BackupManifest } from './manifest.ts';
 import { verifySnapshotStream, isEtcdSnapshot } from './snapshot-check.ts';
 
@@ -234,9 +234,9 @@ function manifestIn(text: Buffer, label: string): BackupManifest {
   }
   if (isBackupManifest(json)) return json;
   const format = backupVersionOf(json) ?? 0;
-  if (format <= backupFormatVersion) throw notBackup(label);
+  if (format <= storeFormat) throw notBackup(label);
   throw new InvalidInputError(
-    `${label} has format ${format}, and this muster reads only format ${backupFormatVersion}: install a newer muster`,
+    `${label} has format ${format}, and this muster reads only formats up to ${storeFormat}: install a newer muster`,
   );
 }
 

@@ -139,8 +139,10 @@ test('a backup whose snapshot has a wrong checksum is refused', async () => {
 });
 
 test('a newer format is refused', async () => {
-  await writeBackup(at('b'), { manifest: { format: 2 } });
-  await expectRefusal('has format 2, and this muster reads only format 1: install a newer muster');
+  await writeBackup(at('b'), { manifest: { format: 3 } });
+  await expectRefusal(
+    'has format 3, and this muster reads only formats up to 2: install a newer muster',
+  );
 });
 
 test('a name in the archive becomes no path', async () => {

@@ -79,6 +79,7 @@ export function createApi(
     log: log.child({ component: 'api' }),
     inherited,
     fleetTokenLimit: config.api.tokenLimit,
+    hasAgent: context.hasAgent,
     standing: () => status.text(),
     ownUnits: () => registry.agent.snapshot().assignments.map(({ unit }) => unit),
     keptFiles: openKeptUnitsFile(config.state),

@@ -1,4 +1,5 @@
 import { destroyAbandonedBuilders } from '@muster/control/builds/abandoned-builders';
+import { finishUpgradeWhenComplete } from '@muster/control/cluster/finish-upgrade';
 import { remoteDataMachines } from '@muster/control/data/machines';
 import { runDataOperations } from '@muster/control/data/run-operations';
 import { storeMergedAssets } from '@muster/control/files/merge-assets';
@@ -37,6 +38,7 @@ export function createLeaderLoops(
 ): LeaderLoops {
   const certificates = createCertificateController(context, stopSignal);
   const { control } = api;
+  const saveLastBackup = member?.saveBackupBeforeUpgrade;
 
   return {
     // These change etcd's members, give the turns for its maintenance, send the notices of a
@@ -55,6 +57,7 @@ export function createLeaderLoops(
         undoFailedRevisions({ ...control, mergeAssets }, view, signal),
         destroyAbandonedBuilders(control, view, signal),
         finishPreviewRemovals(control, view, signal),
+        finishUpgradeWhenComplete({ ...control, saveLastBackup }, view, signal),
         runDataOperations({ ...control, machines: remoteDataMachines(control) }, view, signal),
       ]);
     },

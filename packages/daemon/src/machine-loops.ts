@@ -15,6 +15,7 @@ import { createScheduler } from './create-scheduler.ts';
 import { createStatusLine } from './create-status-line.ts';
 import type { DaemonApi } from './daemon-api.ts';
 import type { DaemonContext } from './daemon-context.ts';
+import { reportRelease } from './report-release.ts';
 import { handleConfigReloads } from './serve-reloads.ts';
 import { publishMachineChanges, watchMachineProblems } from './watch-machine.ts';
 
@@ -68,6 +69,8 @@ export async function runMachineLoops(
     watchMachineProblems(context, { ...services, agent: agent?.agent, notes, updateMachine }, stop),
     agent?.run(stop),
     notes?.run(stop),
+    // A request to an unresponsive etcd must not delay musterd's stop.
+    Promise.race([reportRelease(context, stop), untilAborted(stop)]),
     member?.run(offlineStart, stop),
     watchMajority(context, services, stop),
     acceptance.whileAccepted((until) => scheduler?.run(until) ?? untilAborted(until), stop),

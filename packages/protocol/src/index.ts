@@ -157,6 +157,7 @@ export type ProjectRevisionsBody = BodyOf<typeof projects.projectRevisionsRespon
 export type RebalanceRequest = BodyOf<typeof requests.rebalanceRequest>;
 export type RebalanceProgressBody = BodyOf<typeof cluster.rebalanceResponse>;
 export type RebalanceBegunBody = BodyOf<typeof cluster.rebalanceBegunResponse>;
+export type UpgradeFinishedBody = BodyOf<typeof cluster.upgradeFinishedResponse>;
 export type RebalanceStoppedBody = BodyOf<typeof cluster.rebalanceStoppedResponse>;
 export type RebalancePlanBody = BodyOf<typeof cluster.rebalancePlanResponse>;
 

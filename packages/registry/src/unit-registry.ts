@@ -44,6 +44,7 @@ import {
 import { encodeEncryption } from './records/encryption-codec.ts';
 import { encodeAudit } from './records/audit-codec.ts';
 import { createRestoreRegistry } from './features/restore-registry.ts';
+import { createUpgradeRegistry } from './features/upgrade-registry.ts';
 import { EtcdCredentialRegistry } from './features/credential-registry.ts';
 import { createBackupStorageRegistry } from './features/backup-storage-registry.ts';
 import { createAlertRegistry } from './features/notify-registry.ts';
@@ -84,6 +85,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
   readonly backupStorage: UnitRegistry['backupStorage'];
   readonly policy: UnitRegistry['policy'];
   readonly restores: UnitRegistry['restores'];
+  readonly upgrade: UnitRegistry['upgrade'];
   readonly bundles: UnitRegistry['bundles'];
   readonly dataOperations: UnitRegistry['dataOperations'];
   readonly #options: UnitRegistryOptions;
@@ -110,6 +112,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
     const plain = async (changes: readonly ConditionalWrite[]) =>
       (await this.#write(changes)).map(toResult);
     this.restores = createRestoreRegistry(options, this.#hold, { one, plain });
+    this.upgrade = createUpgradeRegistry(options, plain);
     this.projects = projectRegistry(options, { plain, ofUnits: this.#changeUnits.bind(this) });
     this.bundles = new EtcdBundleRegistry({
       ...options,

@@ -86,11 +86,11 @@ export function createFullBackups(
   };
 }
 
-/** Returns the loop that saves automatic backups, or null unless this machine runs muster's etcd. */
-export function createBackupLoop(
+/** Returns the automatic backups and their loop, or null unless this machine runs muster's etcd. */
+export function createAutomaticBackups(
   context: ComponentContext & StoreOptions & { readonly acceptance: MachineAcceptance },
   health: LocalServerHealth,
-): ReconcileLoop | null {
+): { readonly backups: AutomaticBackups; readonly loop: ReconcileLoop } | null {
   const { running, registry, admin, acceptance } = context;
   const parts = backupParts(context, { registry, admin });
   if (parts === null) return null;
@@ -101,12 +101,13 @@ export function createBackupLoop(
     settings: () => running.config.backups,
     report: (backup) => health.report({ backup }),
   });
-  return new ReconcileLoop({
+  const loop = new ReconcileLoop({
     clock: parts.clock,
     pass: (signal) => backups.pass(signal),
     resyncMs: pollMs,
     onFailure: (err) => parts.log.warn({ err }, 'cannot save a backup'),
   });
+  return { backups, loop };
 }
 
 function backupParts(

@@ -5,7 +5,7 @@ import { ReconcileLoop, untilAborted } from '@muster/core';
 import type { ClockAndLog } from '@muster/core';
 import { currentListenAddress, serviceUrl, writeMembership } from '@muster/host';
 import type { ComponentContext, Membership } from '@muster/host';
-import { createBackupLoop, createFullBackups } from './create-backups.ts';
+import { createAutomaticBackups, createFullBackups } from './create-backups.ts';
 import type { BackupApiDependencies } from './create-backups.ts';
 import type { ServerHealthComponent } from './create-server-health.ts';
 import {
@@ -43,6 +43,8 @@ export interface MembershipComponent {
   /** Resolves as soon as the signal aborts, because each pass can be interrupted safely. */
   readonly run: (offlineStart: OfflineStart, signal: AbortSignal) => Promise<void>;
   readonly setLeading: (isLeading: boolean) => void;
+  /** Does nothing unless this machine has automatic backups. */
+  readonly saveBackupBeforeUpgrade: (signal: AbortSignal) => Promise<void>;
   /** Renews the certificates now if they are due, as they may be after the clock was set. */
   readonly checkCertificates: () => void;
 }
@@ -98,7 +100,7 @@ export function createMembershipComponent(
   const roster = new RosterWatcher({ ...shared, onServers, onDenied, isLeading });
   const full = createFullBackups(context, { registry, admin, files }, health.own);
   const offsite = full.createOffsiteLoop?.(registry.units, isLeading);
-  const backups = createBackupLoop(context, health.own);
+  const automatic = createAutomaticBackups(context, health.own);
   return {
     apiOptions: {
       access: clusterAccess(context, membership),
@@ -111,7 +113,7 @@ export function createMembershipComponent(
     run: (start, signal) => {
       offlineStart = start;
       const noticeLoops = notices.loops({ useServers: onServers, isLeading, forbidOfflineStart });
-      const all = [...health.loops, backups, offsite, roster, ...loops, ...noticeLoops];
+      const all = [...health.loops, automatic?.loop, offsite, roster, ...loops, ...noticeLoops];
       const runs = all.flatMap((loop) => loop?.run(signal) ?? []);
       return Promise.race([...runs, untilAborted(signal)]);
     },
@@ -121,6 +123,7 @@ export function createMembershipComponent(
       roster.kick();
       notices.kick();
     },
+    saveBackupBeforeUpgrade: async (signal) => automatic?.backups.saveBeforeUpgrade(signal),
     checkCertificates: () => renewal.kick(),
   };
 }

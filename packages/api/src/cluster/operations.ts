@@ -1,3 +1,4 @@
+import { confirmUpgrade } from '@muster/control/cluster/finish-upgrade';
 import { writeSchedulerPolicy } from '@muster/control/cluster/write-policy';
 import { beginRebalance, stopRebalance } from '@muster/control/cluster/write-rebalance';
 import type { ControlContext } from '@muster/control/common/context';
@@ -44,6 +45,16 @@ export const clusterOperations = defineOperations({
         }
         return writeSchedulerPolicy(writeContextOf(exchange, context), patch);
       },
+    },
+  },
+  '/v1/cluster/finish-upgrade': {
+    POST: {
+      summary: 'Confirms that all machines of a cluster that was made by hand are upgraded.',
+      description:
+        'It raises the format of the store, which locks the previous release out for good. In other clusters the leader does that by itself.',
+      errors: ['conflict', 'not-now', 'store-full'],
+      handle: async (exchange, context) =>
+        confirmUpgrade(writeContextOf(exchange, context), await context.access?.registry.holders()),
     },
   },
   '/v1/rebalance': {

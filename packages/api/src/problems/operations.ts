@@ -3,7 +3,7 @@ import type { ControlContext } from '@muster/control/common/context';
 import { findClusterProblems } from '@muster/control/problems/find-problems';
 import type { ProblemSources } from '@muster/control/problems/find-problems';
 import { stuckRollingUpdates } from '@muster/control/projects/render-projects';
-import { conditionOf, isRolledOut, missingSetupOf } from '@muster/core';
+import { conditionOf, isRolledOut, missingSetupOf, upgradeWaitsFor } from '@muster/core';
 import type { ClusterSnapshot } from '@muster/core';
 import { quorumStatusOf, rebootsAsPlanned } from '@muster/core/recovery';
 import type { ClusterProblemsBody } from '@muster/protocol';
@@ -97,6 +97,7 @@ function renderProblems(
       since: problem.since ?? null,
     }));
   const silence = silentSince === null ? {} : { silentSince };
+  const waitsFor = upgradeWaitsFor(snapshot, sources.identities);
   const quorum = survey && { votes: quorumStatusOf(survey) };
   return {
     revision: snapshot.revision,
@@ -106,6 +107,7 @@ function renderProblems(
       hasAuthority: access !== undefined,
       managesEtcd: backups !== undefined,
     }),
+    ...(waitsFor.length > 0 && { upgradeWaitsFor: waitsFor }),
     ...quorum,
     ...silence,
   };

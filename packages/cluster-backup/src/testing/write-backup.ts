@@ -4,7 +4,7 @@ import { selectedFiles } from '@muster/core/files';
 import type { Manifest } from '@muster/core/files';
 import { gzipFileStream } from '@muster/files';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
-import { backupFormatVersion, createBackupEncryption, packBackup } from '../index.ts';
+import { createBackupEncryption, packBackup } from '../index.ts';
 import type { BackupManifest, BundleToPack } from '../index.ts';
 
 export interface TestBackup {
@@ -32,7 +32,7 @@ export async function newKey(): Promise<{ identity: string; recipient: string }>
 export async function writeBackup(path: string, backup: TestBackup = {}): Promise<void> {
   const { snapshot = fakeSnapshot(), bundles = [], recipients = [] } = backup;
   const manifest: BackupManifest = {
-    format: backupFormatVersion,
+    format: 1,
     parts: backup.bundles === undefined ? ['etcd'] : ['etcd', 'files'],
     cluster: { id: 'c1', name: 'm1' },
     prefix: '/muster',

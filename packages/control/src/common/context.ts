@@ -160,6 +160,8 @@ export interface ControlContext extends PeerContext {
 
   /** Returns the status of this musterd in one line. */
   readonly standing?: () => string;
+  /** False if `agent.enabled` is off and no unit is left, so that this machine has no presence. */
+  readonly hasAgent?: boolean;
   /** Returns the names of the units that are assigned to this machine. */
   readonly ownUnits?: () => readonly string[];
   /** Tokens, certificates and revocations. Absent if the cluster was set up by hand. */

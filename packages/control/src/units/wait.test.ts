@@ -69,6 +69,8 @@ class View {
       ...this.#cluster,
       revision: 30,
       clusterId: 'c',
+      format: 2,
+      installedReleases: new Map(),
       fileRevisions: new Map(),
       settings: new Map(),
       placements: new Map(),

@@ -12,6 +12,7 @@ import type { Credential } from '../model/credential.ts';
 import type { EncryptionSettings } from '../model/encryption.ts';
 import type { FirewallSettings } from '../model/firewall.ts';
 import type { Reachability } from '../model/reachability.ts';
+import type { InstalledRelease } from '../model/releases.ts';
 import type { StickyPin } from '../model/pin.ts';
 import type { JobRuns } from '../model/job-run.ts';
 import type { StoredLimits } from '../model/limits.ts';
@@ -44,6 +45,8 @@ export type ByUnitAndMachine<T> = ReadonlyMap<string, ReadonlyMap<string, T>>;
 export interface ClusterSnapshot {
   readonly revision: Revision;
   readonly clusterId: string;
+  /** The format of the store, which `isUpgraded` reads. */
+  readonly format: number;
   readonly units: ReadonlyMap<string, Unit>;
   /** The normalised text of each unit file, by hash. */
   readonly files: ReadonlyMap<string, string>;
@@ -54,6 +57,8 @@ export interface ClusterSnapshot {
   readonly hostnames?: ReadonlyMap<string, string>;
   /** The absent machines that this view has seen leave, lose a unit or be forgotten, by id. */
   readonly gone?: ReadonlyMap<string, 'missed' | 'forgotten'>;
+  /** By machine id. Empty soon after the upgrade is finished. */
+  readonly installedReleases: ReadonlyMap<string, InstalledRelease>;
   readonly settings: ReadonlyMap<string, OperatorMetadata>;
   readonly placements: ReadonlyMap<string, Placement>;
   readonly assignments: ByUnitAndMachine<Assignment>;

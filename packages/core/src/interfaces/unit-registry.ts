@@ -1,3 +1,5 @@
+import type { Leader } from '../model/cluster.ts';
+import type { InstalledRelease } from '../model/releases.ts';
 import type { BackupStorage, BackupStorageSecrets } from '../model/backup-storage.ts';
 import type { CredentialRegistry } from './discovery.ts';
 import type { RemovalAuditEntry, RecordHistory } from './history.ts';
@@ -104,6 +106,13 @@ interface PolicyRegistry {
 }
 
 /** The API's access to the record of a restore, and to the copies that were kept after it. */
+export interface UpgradeRegistry {
+  /** Raises the format of the store to `storeFormat`, unless this leader's term is over. */
+  raiseFormat(leader: Pick<Leader, 'createRevision'>): Promise<UnitWriteResult>;
+  /** Leaves out the records that have changed since they were read. */
+  removeReleases(records: readonly InstalledRelease[]): Promise<void>;
+}
+
 export interface RestoreRegistry {
   /** Replaces the record, if it still has `restore.modRevision`. */
   write(restore: Restore): Promise<UnitWriteResult>;
@@ -199,6 +208,7 @@ export interface UnitRegistry {
   readonly policy: PolicyRegistry;
   readonly projects: ProjectRegistry;
   readonly restores: RestoreRegistry;
+  readonly upgrade: UpgradeRegistry;
   readonly bundles: BundleRegistry;
   readonly dataOperations: DataOperationRegistry;
 }

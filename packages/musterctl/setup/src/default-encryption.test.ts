@@ -19,7 +19,10 @@ const plan: Plan = {
   ],
   options: { settings: {} },
 };
-const joined = { ...cluster, present: [{ id: 'b', hostname: 'b', address: '203.0.113.2' }] };
+const joined = {
+  ...cluster,
+  present: [{ id: 'b', hostname: 'b', address: '203.0.113.2', version: '0.7.0' }],
+};
 
 test.each<[string, boolean, Partial<Plan>]>([
   ['a new cluster', true, {}],

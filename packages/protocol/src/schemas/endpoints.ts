@@ -83,6 +83,7 @@ export const endpoints = {
     body: policy.schedulerPolicyPatch,
     response: policy.schedulerPolicyResponse,
   },
+  'POST /v1/cluster/finish-upgrade': { response: cluster.upgradeFinishedResponse },
   'GET /v1/rebalance': { response: cluster.rebalanceStatusResponse },
   'POST /v1/rebalance': {
     body: requests.rebalanceRequest,

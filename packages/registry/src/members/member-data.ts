@@ -74,12 +74,16 @@ export class MemberDataReader {
     return { bytes: blob.length + Number(remaining) + checksumBytes, chunks: chunks() };
   }
 
-  /** Returns the id and the human-readable name of the cluster. */
-  async cluster(): Promise<{ readonly id: string; readonly name: string }> {
+  /** Returns the id and the human-readable name of the cluster, and the format of its store. */
+  async cluster(): Promise<{
+    readonly id: string;
+    readonly name: string;
+    readonly format: number;
+  }> {
     const cluster = await this.#record(this.#keys.cluster, parseClusterIdRecord);
     const authorities = await this.#record(this.#keys.authorities, parseCaRecord);
     if (cluster === null || authorities === null) throw this.#lacks('the data of a cluster');
-    return { id: cluster.id, name: authorities.cluster };
+    return { id: cluster.id, name: authorities.cluster, format: cluster.format };
   }
 
   restore(): Promise<Restore | null> {

@@ -8,6 +8,7 @@ import * as codec from './codec.ts';
 import { parseDataOperation } from './data-operation-codec.ts';
 import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
 import { parseEncryption } from './encryption-codec.ts';
+import { parseInstalledRelease } from './installed-release-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseAttempt, parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
@@ -102,6 +103,9 @@ export const recordKinds = {
     field: 'machines',
     changed: 'machines',
     hasEvents,
+  }),
+  installedRelease: namedRecordKind(['version', 'machine'], parseInstalledRelease, {
+    field: 'installedReleases',
   }),
   settings: namedRecordKind(['machine-settings', 'machine'], codec.parseSettings, {
     field: 'settings',

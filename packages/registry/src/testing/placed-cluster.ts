@@ -105,6 +105,7 @@ export class PlacedCluster {
       writeRoute: (route) => units.writeRoute(route),
       history: units.history,
       projects: units.projects,
+      upgrade: units.upgrade,
       policy: {
         writeEncryption: (settings, expect) => units.policy.writeEncryption(settings, expect),
         writeFirewall: (settings, expect) => units.policy.writeFirewall(settings, expect),

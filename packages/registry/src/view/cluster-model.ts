@@ -1,5 +1,7 @@
 import type { ClusterSnapshot, CorruptRecord, Revision } from '@muster/core';
+import { parseClusterIdRecord } from '../records/codec.ts';
 import type { ParsedKey, EtcdKeyBuilder } from '../records/keys.ts';
+import { recordOrNull } from '../records/kind.ts';
 import type { KeyParts, RecordKind, RecordOf } from '../records/kind.ts';
 import { recordKinds } from '../records/kinds.ts';
 import type { RecordKindName, RecordKinds } from '../records/kinds.ts';
@@ -35,6 +37,7 @@ export class ClusterRecordCache {
   readonly #hostnames = new Map<string, string>();
   readonly #gone = new Map<string, 'missed' | 'forgotten'>();
   readonly #problems = new Map<string, string>();
+  #format = 1;
   #lastCordon: Revision = 0;
   #corrupt: readonly CorruptRecord[] = [];
 
@@ -46,6 +49,7 @@ export class ClusterRecordCache {
     return {
       revision,
       clusterId,
+      format: this.#format,
       fileRevisions: this.#fileRevisions,
       hostnames: this.#hostnames,
       gone: this.#gone,
@@ -86,6 +90,8 @@ export class ClusterRecordCache {
   /** Stores or removes a record. Returns the parse error if it is malformed, and otherwise null. */
   #put(path: ParsedKey, stored: StoredKey | null): string | null {
     if (path.type === 'unknown') return null;
+    if (path.type === 'cluster')
+      this.#format = recordOrNull(stored ? parseClusterIdRecord(stored) : undefined)?.format ?? 1;
     if (path.type === 'lastCordon') this.#lastCordon = stored?.modRevision ?? 0;
     if (path.type === 'machine' && stored === null) this.#keepHostname(path.machine);
     if (path.type === 'file') put(this.#fileRevisions, path.hash, stored?.modRevision ?? null);

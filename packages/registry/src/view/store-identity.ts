@@ -1,4 +1,4 @@
-import { Listeners, manualPage, Mutex, StoreUntrustedError } from '@muster/core';
+import { Listeners, manualPage, Mutex, storeFormat, StoreUntrustedError } from '@muster/core';
 import type {
   Revision,
   EtcdIdentityRecord,
@@ -17,8 +17,6 @@ import { raftLogLowerBound, raftLogProblem, nextRaftLogIdentity } from './store-
 import { recordOrNull } from '../records/kind.ts';
 import { newNonce } from '../store/nonce.ts';
 
-/** The version of the layout of keys and records. A cluster with a newer one is refused. */
-const format = 1;
 const saveEveryMs = 10_000;
 
 export interface StoreTrustOptions {
@@ -46,6 +44,7 @@ type KnownCluster = { -readonly [Field in keyof EtcdIdentityRecord]: EtcdIdentit
 /** Is saved as the revision of a restored store, so that it stays untrusted after a restart. */
 const neverTrusted = Number.MAX_SAFE_INTEGER;
 const acceptRemedy = 'to go on with it, run "musterctl accept" as root on each machine';
+const newerFormat = 'the cluster was upgraded to a later release of muster';
 const foundBefore = 'an earlier check found that it was restored from a backup or is another one';
 
 /** Returns the highest revision that a machine has acted on. */
@@ -67,6 +66,7 @@ export class StoreIdentityCheck {
   #objection: string | null = null;
   /** Create revision of the `cluster` key. Null if this process has not read the key yet. */
   #fence: Revision | null = null;
+  #format: number | null = null;
   #distrust: StoreUntrustedError | null = null;
   /** The number of interruptions at the last check. */
   #interruptions = 0;
@@ -98,6 +98,11 @@ export class StoreIdentityCheck {
 
   clusterId(): string | null {
     return this.#known?.clusterId ?? null;
+  }
+
+  /** The format that the store had at the last `read`. Null before the first one. */
+  format(): number | null {
+    return this.#format;
   }
 
   /** Says when and how this machine has accepted the store. */
@@ -236,6 +241,7 @@ export class StoreIdentityCheck {
     const cluster = stored && recordOrNull(parseClusterIdRecord(stored));
     if (cluster === null) return;
     this.#fence = cluster.createRevision;
+    this.#format = cluster.format;
     const isFirst = this.#known === null;
     this.#known ??= { clusterId: cluster.id, revision, acceptedAt: revision, keepsNoUnits: true };
     if (restore !== null) this.#recordRestore(this.#known, restore);
@@ -266,7 +272,7 @@ export class StoreIdentityCheck {
     // A restored store starts a new log, and its `restore` record has already identified it.
     const isNew = known === null || (known.restore !== undefined && known.log === undefined);
     const floor = isNew ? null : raftLogLowerBound(known);
-    // An older musterd may have saved no log position. Then only this record reveals a restore.
+    // The identity that 0.1 has stored has no log position. Then only this record reveals a restore.
     const isMissed = known !== null && !known.log && known.revision < (made?.firstRevision ?? 0);
     let position = await store.logPosition(keys.cluster);
     if (floor !== null && raftLogProblem(floor, position) !== null) {
@@ -314,7 +320,7 @@ export class StoreIdentityCheck {
   /** Creates the `cluster` key, or adopts the key that another machine has created first. */
   async #createCluster(): Promise<void> {
     const { store, keys, log } = this.#options;
-    const value = encodeClusterIdRecord(newNonce(), format);
+    const value = encodeClusterIdRecord(newNonce(), storeFormat);
     const { succeeded } = await store.txn({
       compare: [{ target: 'create', key: keys.cluster, equals: 0 }],
       success: [put(keys.cluster, value)],
@@ -331,10 +337,8 @@ export class StoreIdentityCheck {
     if (stored === null) return `${keys.cluster} is missing: etcd was wiped or is another one`;
     const parsed = parseClusterIdRecord(stored);
     if (parsed.type === 'malformed') return `${keys.cluster} ${parsed.problem}`;
-    const { id } = parsed.record;
-    if (parsed.record.format > format) {
-      return `the cluster's data has format ${parsed.record.format}, this version reads ${format}`;
-    }
+    const { id, format } = parsed.record;
+    if (format > storeFormat) return newerFormat;
     if (this.#known !== null && id !== this.#known.clusterId) {
       return `it holds cluster ${id}, this machine belongs to ${this.#known.clusterId}`;
     }
@@ -349,11 +353,7 @@ export class StoreIdentityCheck {
     const before = this.#distrust;
     // Keep the original reason for distrust, which is more specific.
     if (before !== null && problem === foundBefore) return;
-    const remedy =
-      problem === this.#objection
-        ? `see ${manualPage('docs/guides/backup.md', { withPath: true })}`
-        : acceptRemedy;
-    const message = `etcd is not trusted: ${problem}; ${remedy}`;
+    const message = `etcd is not trusted: ${problem}; ${this.#remedyFor(problem)}`;
     if (problem === null) this.#distrust = null;
     else if (before?.message !== message) {
       this.#distrust = new StoreUntrustedError(message);
@@ -363,6 +363,13 @@ export class StoreIdentityCheck {
       if (problem === null) this.#options.log.info({}, 'etcd is trusted again');
       this.#listeners.call();
     }
+  }
+
+  #remedyFor(problem: string | null): string {
+    if (problem === newerFormat) return 'upgrade muster on this machine';
+    return problem === this.#objection
+      ? `see ${manualPage('docs/guides/backup.md', { withPath: true })}`
+      : acceptRemedy;
   }
 
   #countInterruptions(): number {

@@ -8,6 +8,8 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
   return {
     revision: 100,
     clusterId: 'test',
+    format: 2,
+    installedReleases: new Map(),
     units: new Map(
       used.map((hash, i) => [
         `u${i}.service`,

@@ -5,6 +5,7 @@ import {
   parseUnitFile,
   recordVersion,
   serializeUnitFile,
+  storeFormat,
 } from '@muster/core';
 import type { StoredLimits } from '@muster/core/confinement';
 import type {
@@ -250,6 +251,8 @@ export class PlannedCluster {
       states,
       corrupt: [...corrupt],
       clusterId: 'test',
+      format: storeFormat,
+      installedReleases: new Map(),
       fileRevisions: new Map(),
       settings: this.settings,
       leader: null,

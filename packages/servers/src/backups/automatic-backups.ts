@@ -1,6 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import { createBackupEncryption } from '@muster/cluster-backup';
-import { formatBytes, messageOf } from '@muster/core';
+import { formatBytes, messageOf, Mutex } from '@muster/core';
 import type { Revision } from '@muster/core';
 import { isRestorePending } from '@muster/core/recovery';
 import type { BackupHealth } from '@muster/core/recovery';
@@ -9,7 +9,7 @@ import type { MemberDataMark, MemberDataReader } from '@muster/registry';
 import { backupDirectory, listBackups, saveBackup } from './backup-files.ts';
 import type { SavedBackup } from './backup-files.ts';
 import { missingDiskBytes, openSnapshotSource, packBackupWithoutBundles } from './backup-maker.ts';
-import type { BackupDependencies } from './backup-maker.ts';
+import type { BackupDependencies, SnapshotSource } from './backup-maker.ts';
 
 interface AutomaticBackupOptions extends BackupDependencies {
   readonly settings: () => Config['backups'];
@@ -38,6 +38,7 @@ export class AutomaticBackups {
     readonly recipients: string;
     readonly mark: MemberDataMark;
   } | null = null;
+  readonly #writing = new Mutex();
 
   constructor(parts: AutomaticBackupOptions) {
     this.#parts = parts;
@@ -59,6 +60,28 @@ export class AutomaticBackups {
       this.#health = { ...this.#health, problem };
     }
     report(this.#health);
+  }
+
+  /** Saves a backup that stays until the next upgrade. A failure is both reported and thrown. */
+  async saveBeforeUpgrade(signal: AbortSignal): Promise<void> {
+    const { settings, report } = this.#parts;
+    if (!settings().enabled) return;
+
+    const origin = await openSnapshotSource(this.#parts);
+    try {
+      await this.#write(
+        origin,
+        { recipients: settings().recipients, isBeforeUpgrade: true },
+        signal,
+      );
+      this.#health = { savedAt: Math.round(this.#parts.clock.now()) };
+    } catch (error) {
+      this.#health = { ...this.#health, problem: messageOf(error) };
+      throw error;
+    } finally {
+      origin.data.close();
+      report(this.#health);
+    }
   }
 
   /** Delays the first check if there is a recent backup, so that quick restarts add none. */
@@ -96,7 +119,7 @@ export class AutomaticBackups {
     recipients: readonly string[],
     signal: AbortSignal,
   ): Promise<boolean> {
-    const { clock, log, state } = this.#parts;
+    const { clock } = this.#parts;
     const knownRevision = (): Revision => Math.max(revision, this.#parts.knownRevision() ?? 0);
     const origin = await openSnapshotSource({ ...this.#parts, knownRevision });
     try {
@@ -107,22 +130,32 @@ export class AutomaticBackups {
       }
       const savedAt = Math.round(clock.now());
       // Searching all keys for a change delays starts in a large cluster, so only the hourly check does.
-      if (hasChanged || !(await this.#isNewestCurrent(origin.data, recipients))) {
-        const mark = await origin.data.mark();
-        await assertDiskSpace(backupDirectory(state), origin.status.databaseBytes);
-        const isEncrypted = recipients.length > 0;
-        const encryption = isEncrypted ? await createBackupEncryption(recipients) : null;
-        const plain = packBackupWithoutBundles(this.#parts, origin, signal);
-        const chunks = encryption?.encrypt(plain) ?? plain;
-        const name = await saveBackup(state, chunks, savedAt, { isEncrypted });
-        this.#last = { name, recipients: recipients.join(), mark };
-        log.info({ file: name }, 'saved a backup');
-      }
+      if (hasChanged || !(await this.#isNewestCurrent(origin.data, recipients)))
+        await this.#write(origin, { recipients, isBeforeUpgrade: false }, signal);
       this.#health = { savedAt };
       return true;
     } finally {
       origin.data.close();
     }
+  }
+
+  #write(
+    origin: SnapshotSource,
+    { recipients, isBeforeUpgrade }: { recipients: readonly string[]; isBeforeUpgrade: boolean },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock, log, state } = this.#parts;
+    return this.#writing.run(async () => {
+      const mark = await origin.data.mark();
+      await assertDiskSpace(backupDirectory(state), origin.status.databaseBytes);
+      const isEncrypted = recipients.length > 0;
+      const encryption = isEncrypted ? await createBackupEncryption(recipients) : null;
+      const plain = packBackupWithoutBundles(this.#parts, origin, signal);
+      const chunks = encryption?.encrypt(plain) ?? plain;
+      const name = await saveBackup(state, chunks, clock.now(), { isEncrypted, isBeforeUpgrade });
+      this.#last = { name, recipients: recipients.join(), mark };
+      log.info({ file: name }, 'saved a backup');
+    });
   }
 
   async #isNewestCurrent(data: MemberDataReader, recipients: readonly string[]): Promise<boolean> {

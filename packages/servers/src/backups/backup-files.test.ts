@@ -40,6 +40,16 @@ test('the last six stay, and the last one of each of seven days', async () => {
   expect(statSync(join(backupDirectory(state), names()[0] ?? '')).mode & 0o777).toBe(0o600);
 });
 
+test('the backup from before an upgrade stays until the next upgrade has one', async () => {
+  const saveBeforeUpgrade = (time: string) =>
+    saveBackup(state, chunksOf(Buffer.from('x')), Date.parse(time), { isBeforeUpgrade: true });
+  const first = await saveBeforeUpgrade('2026-01-01T10:05Z');
+  await saveDays();
+  expect(names()[0]).toBe(first);
+  await saveBeforeUpgrade('2026-03-20T10:05Z');
+  expect(names()).not.toContain(first);
+});
+
 test('a burst of changes does not push out the backups from before it', async () => {
   await saveDays();
   await save('2026-03-19T14:02Z');

@@ -3,7 +3,10 @@ import { join } from 'node:path';
 import { groupBy, fallbackOnErrorCodes } from '@muster/core';
 import { writeFileAtomically } from '@muster/host';
 
-/** An automatic backup, named like `000017-2026-03-01T14.05Z.backup`, plus `.age` if encrypted. */
+/**
+ * An automatic backup, named like `000017-2026-03-01T14.05Z.backup`, plus `.age` if encrypted. The
+ * last one before the format of the store was raised has `-before-upgrade` after its time.
+ */
 export interface SavedBackup {
   readonly name: string;
   /** The sequence number. Backups are ordered by it, because the clock may have been wrong. */
@@ -12,6 +15,7 @@ export interface SavedBackup {
   readonly savedAt: number;
 }
 
+const beforeUpgrade = '-before-upgrade';
 const keptNewest = 6;
 /**
  * Besides the newest backups, one stays for each of the last periods that have any. An hour keeps
@@ -32,7 +36,7 @@ export async function listBackups(state: string): Promise<SavedBackup[]> {
   const names = await readdir(backupDirectory(state)).catch(fallbackOnErrorCodes(['ENOENT'], []));
   const backups = names.flatMap((name) => {
     const [, number, time = ''] =
-      /^(\d{6,15})-([\d-]{10}T\d\d\.\d\dZ)\.backup(?:\.age)?$/.exec(name) ?? [];
+      /^(\d{6,15})-([\d-]{10}T\d\d\.\d\dZ)(?:-before-upgrade)?\.backup(?:\.age)?$/.exec(name) ?? [];
     const savedAt = Date.parse(time.replace('.', ':'));
     return Number.isNaN(savedAt) ? [] : [{ name, number: Number(number), savedAt }];
   });
@@ -48,6 +52,7 @@ function expiredBackups(backups: readonly SavedBackup[]): SavedBackup[] {
     const periods = [...groupBy(backups, ({ savedAt }) => Math.floor(savedAt / ms)).values()];
     return periods.slice(0, count).map((period) => period.at(keeps === 'newest' ? 0 : -1));
   });
+  kept.push(backups.find(({ name }) => name.includes(beforeUpgrade)));
   return backups.slice(keptNewest).filter((backup) => !kept.includes(backup));
 }
 
@@ -56,13 +61,14 @@ export async function saveBackup(
   state: string,
   chunks: AsyncIterable<Uint8Array>,
   now: number,
-  { isEncrypted = false } = {},
+  { isEncrypted = false, isBeforeUpgrade = false } = {},
 ): Promise<string> {
   const directory = backupDirectory(state);
   const [newest] = await listBackups(state);
   const number = String((newest?.number ?? 0) + 1).padStart(6, '0');
   const time = new Date(now).toISOString().slice(0, 16).replace(':', '.');
-  const name = `${number}-${time}Z.backup${isEncrypted ? '.age' : ''}`;
+  const mark = isBeforeUpgrade ? beforeUpgrade : '';
+  const name = `${number}-${time}Z${mark}.backup${isEncrypted ? '.age' : ''}`;
   // With a fixed name, the next backup removes a partial file that a crash has left.
   const partial = join(directory, '.partial');
   await mkdir(directory, { recursive: true, mode: 0o700 });

@@ -1,6 +1,6 @@
 import { statfs } from 'node:fs/promises';
 import { join } from 'node:path';
-import { backupFormatVersion, packBackup, verifySnapshotStream } from '@muster/cluster-backup';
+import { packBackup, verifySnapshotStream } from '@muster/cluster-backup';
 import type { BackupManifest, BundleToPack, MissingBundle } from '@muster/cluster-backup';
 import type { BackupStreamFactory } from '@muster/control/common/context';
 import { RequestError } from '@muster/control/common/errors';
@@ -36,7 +36,7 @@ export interface BackupBundleSource {
 }
 
 /** The member of etcd from which a backup is taken. The caller has to close `data`. */
-interface SnapshotSource {
+export interface SnapshotSource {
   readonly data: MemberDataReader;
   readonly status: MemberStatus;
 }
@@ -183,10 +183,11 @@ async function manifestOf(
   parts: BackupDependencies,
   { data, status }: SnapshotSource,
 ): Promise<BackupManifest> {
+  const { format, ...cluster } = await data.cluster();
   return {
-    format: backupFormatVersion,
+    format,
     parts: ['etcd'],
-    cluster: await data.cluster(),
+    cluster,
     prefix: parts.prefix,
     savedAt: Math.round(parts.clock.now()),
     versions: { muster: version, etcd: status.version },

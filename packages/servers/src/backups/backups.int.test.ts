@@ -236,6 +236,15 @@ describe('automatic backups', () => {
     expect(await after(hourMs, backups)).toBe(1);
   });
 
+  test('include one from before an upgrade, which has the format of the store', async () => {
+    const backups = start();
+    await backups.saveBeforeUpgrade(never);
+    const [{ name } = { name: '' }] = await listBackups(stores.folder());
+    expect(name).toMatch(/Z-before-upgrade\.backup$/);
+    const path = join(backupDirectory(stores.folder()), name);
+    expect((await checkBackup({ path, identities: [] })).manifest?.format).toBe(1);
+  });
+
   test.each(['unit/a.service', 'project/a', 'credential/a', 'certificate/a', 'home/a.service'])(
     'follow within a minute when %s is written or removed, but not a change of state',
     async (key) => {

@@ -1,3 +1,4 @@
+import { storeFormat } from '@muster/core';
 import type {
   Assignment,
   ChangedRecords,
@@ -110,6 +111,8 @@ export class ClusterInMemory {
     return {
       revision: this.#revision,
       clusterId: 'bench',
+      format: storeFormat,
+      installedReleases: new Map(),
       units: this.#units,
       files: this.#files,
       fileRevisions: new Map(),

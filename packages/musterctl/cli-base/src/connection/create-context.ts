@@ -58,6 +58,7 @@ export function createCommandContext(program: Command, given: Invocation): Comma
     const settings = {
       user: userName(given.environment),
       keepsConnections: true,
+      checksVersion: true,
       ...(options.asDeployer !== undefined && { asDeployer: options.asDeployer }),
       ...(options.timeout !== undefined && { timeoutMs: options.timeout * 1000 }),
       ...(options.debug === true && { trace }),

@@ -348,6 +348,11 @@ export const machineHelp = {
   'cluster show': {
     examples: [['cluster show -o json', 'prints it as JSON']],
   },
+  'cluster finish-upgrade': {
+    details:
+      'It locks the previous release out for good, and turns on what is new in this one. Run it only when every machine is upgraded, also those that are off or have no agent. A cluster that init or setup has made needs no confirmation.',
+    examples: [['cluster finish-upgrade', 'finishes the upgrade, or says what it waits for']],
+  },
   'cluster checklist': {
     details:
       'The items are a trusted certificate, alerts, off-site backups, OS updates, the firewall, encryption between public addresses, and the backups of stateful units. A missing one changes no exit status and sends no alert.',

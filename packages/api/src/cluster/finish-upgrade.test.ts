@@ -1,0 +1,243 @@
+import { createApiClient } from '@muster/client';
+import { finishUpgradeWhenComplete } from '@muster/control/cluster/finish-upgrade';
+import { previousRelease, recordVersion } from '@muster/core';
+import { createKey } from '@muster/trust';
+import { joinCluster } from '../../../client/src/join-cluster.ts';
+import { openFakeRegistry, silentLog } from '../../../registry/src/fake-registry.ts';
+import { encodeAssignment, encodeClusterIdRecord } from '../../../registry/src/records/codec.ts';
+import { encodePackageUpdates } from '../../../registry/src/records/package-codec.ts';
+import { encodeRestore } from '../../../registry/src/records/restore-codec.ts';
+import { realClock } from '../../../registry/src/store/real-clock.ts';
+import { remove } from '../../../registry/src/store/store.ts';
+import { hashOf, until } from '../../../registry/src/testing/fixture.ts';
+import { firstId, TrustedCluster } from '../testing/trusted-cluster.ts';
+
+const second = 'b'.repeat(32);
+const previous = { recordVersion: previousRelease.recordVersion };
+let cluster: TrustedCluster;
+
+const put = (path: string, value: string) => cluster.placed.store.put(`/muster/${path}`, value);
+const removeKey = (path: string) =>
+  cluster.placed.store.connect('the test').txn({ success: [remove(`/muster/${path}`)] });
+const lead = (version: number) =>
+  put('leader', JSON.stringify({ machine: firstId, apiUrl: null, recordVersion: version }));
+
+async function snapshot() {
+  const view = await cluster.placed.units.cluster();
+  await view.refresh(5000);
+  return view.snapshot();
+}
+
+/** Does what a new musterd does on that machine. */
+async function startNewMusterd(machineId: string): Promise<void> {
+  const registry = openFakeRegistry(cluster.placed.store, { machineId });
+  await registry.storeInstalledRelease('0.8.0');
+  await registry.close();
+}
+
+/** Runs one pass of the leader, and returns the format of the store after it. */
+async function leaderPass(saveLastBackup?: () => Promise<void>): Promise<number> {
+  await snapshot();
+  const ended = new AbortController();
+  const clock = { ...realClock(), sleep: async () => ended.abort() };
+  const access = { role: 'server', registry: cluster.registry.access } as const;
+  const context = { units: cluster.placed.units, access, saveLastBackup, clock, log: silentLog() };
+  await finishUpgradeWhenComplete(context, await context.units.cluster(), ended.signal);
+  return (await snapshot()).format;
+}
+
+async function waitsFor(client = cluster.root): Promise<string[]> {
+  await snapshot();
+  const { upgradeWaitsFor = [] } = await client.problems();
+  return upgradeWaitsFor.map(({ code, text }) => `${code}: ${text}`);
+}
+
+function restore(hold: 'held' | 'over', firstRevision: number): void {
+  const facts = { id: 'r', fileHash: null, server: firstId, machines: [], isForced: false };
+  put('restore', encodeRestore({ ...facts, savedAt: 1, at: 2, hold, firstRevision }));
+}
+
+beforeEach(async () => {
+  cluster = await TrustedCluster.open();
+  const { clusterId, format } = await snapshot();
+  if (format !== 2) throw new Error(`a new cluster has format ${format}`);
+  put('cluster', encodeClusterIdRecord(clusterId, 1));
+  lead(recordVersion);
+  await startNewMusterd(firstId);
+});
+afterEach(() => cluster.close());
+
+test('the leader saves a backup, raises the format, and then removes the records of releases', async () => {
+  const formatsAtBackup: number[] = [];
+  const save = async () => void formatsAtBackup.push((await snapshot()).format);
+  expect(await waitsFor()).toEqual([expect.stringMatching(/^leader: /)]);
+
+  expect(await leaderPass(save)).toBe(2);
+  expect(await waitsFor()).toEqual([]);
+
+  await leaderPass(save);
+  await startNewMusterd(firstId);
+  expect(formatsAtBackup).toEqual([1]);
+  expect((await snapshot()).installedReleases.size).toBe(0);
+});
+
+test('a failed backup holds the step up', async () => {
+  expect(await leaderPass(() => Promise.reject(new Error('the disk is full')))).toBe(1);
+});
+
+test('a machine that appears during the backup holds the step up', async () => {
+  const save = async () => {
+    cluster.placed.addMachine(second, '10.0.0.2', previous);
+    await snapshot();
+  };
+  expect(await leaderPass(save)).toBe(1);
+});
+
+const assignment = {
+  hash: hashOf('a'),
+  desiredState: 'launched',
+  restarts: 0,
+  incarnation: 1,
+  role: 'holder',
+  reason: 'least loaded',
+} as const;
+
+test.each<[string, string, () => unknown]>([
+  ['a certificate', 'host-bb', () => cluster.enrol('server', second)],
+  ['a presence', 'm2', () => cluster.placed.addMachine(second, null, { hostname: 'm2' })],
+  [
+    'an assignment',
+    second,
+    () => put(`assignment/${second}/a.service`, encodeAssignment(assignment, 'n')),
+  ],
+])(
+  'a machine with only %s holds the step up until it has stored its release',
+  async (_, name, add) => {
+    await add();
+    expect(await leaderPass()).toBe(1);
+    await until(
+      'its name',
+      async () => (await waitsFor()).join() === `machines: the new musterd on ${name}`,
+    );
+
+    await startNewMusterd(second);
+    expect(await leaderPass()).toBe(2);
+  },
+);
+
+test('people, and a machine that was forgotten, do not hold the step up', async () => {
+  await cluster.enrol('admin', 'laptop');
+  await cluster.enrol('worker', second);
+  await cluster.root.forgetMachine(second);
+  expect(await leaderPass()).toBe(2);
+});
+
+test('a machine that has gone back holds the step up, also after it has gone down', async () => {
+  await cluster.enrol('worker', second);
+  await startNewMusterd(second);
+  cluster.placed.addMachine(second, null, previous);
+  expect(await leaderPass()).toBe(1);
+
+  await removeKey(`machine/${second}`);
+  expect(await leaderPass()).toBe(1);
+});
+
+test.each(['an update', 'old files'])(
+  '%s on a machine can bring the previous release back',
+  async (what) => {
+    const updates = { soakMs: 0, frozenAt: 1, machines: [firstId], soaked: {} };
+    const report = { frozenAt: 1, state: 'booted', plan: [], keptBack: [] } as const;
+    const set = (isOn: boolean): void => {
+      const begun = isOn && what === 'an update' ? [firstId] : [];
+      put('packages/default', encodePackageUpdates({ ...updates, begun }, 'n'));
+      const undo = { state: isOn && what === 'old files' ? 'kept' : 'none' } as const;
+      const system = {
+        rebootNeed: 'no',
+        version: '13',
+        kernel: '6',
+        packages: { ...report, undo },
+      } as const;
+      cluster.placed.addMachine(firstId, null, { system });
+    };
+
+    set(true);
+    expect(await leaderPass()).toBe(1);
+    expect(await waitsFor()).toEqual([expect.stringMatching(/^packages: /)]);
+    set(false);
+    expect(await leaderPass()).toBe(2);
+  },
+);
+
+test('after a restore, the step waits for accept and for new records of the releases', async () => {
+  const firstRevision = (await snapshot()).revision + 1;
+  restore('over', firstRevision);
+  expect(await leaderPass()).toBe(1);
+
+  restore('held', firstRevision);
+  await startNewMusterd(firstId);
+  expect(await leaderPass()).toBe(1);
+  expect(await waitsFor()).toEqual([expect.stringMatching(/^restore: /)]);
+
+  restore('over', firstRevision);
+  expect(await leaderPass()).toBe(2);
+});
+
+test('the previous release joins only before the step, and an earlier one never', async () => {
+  const join = async (details: Record<string, number>) => {
+    const { token } = await cluster.root.createToken({ role: 'worker' });
+    const machine = { id: second, hostname: 'm2', address: '127.0.0.2' };
+    await joinCluster({
+      addresses: [cluster.first.url],
+      token,
+      key: createKey(),
+      machine,
+      details,
+    });
+  };
+  const refused = { code: 'older-version' };
+  await expect(join({})).rejects.toMatchObject(refused);
+  await expect(join({ recordVersion: previous.recordVersion - 1 })).rejects.toMatchObject(refused);
+  await join(previous);
+
+  await cluster.root.forgetMachine(second);
+  expect(await leaderPass()).toBe(2);
+  await expect(join(previous)).rejects.toMatchObject(refused);
+});
+
+test('in a cluster that was made by hand, the operator confirms the step', async () => {
+  const { socket } = await cluster.serve(second, null, cluster.first.tls);
+  const byHand = createApiClient({ endpoint: `unix:${socket}` });
+  const notNow = (text: string) => ({ code: 'not-now', message: expect.stringContaining(text) });
+  await expect(byHand.finishUpgrade()).rejects.toMatchObject(notNow('the new musterd on'));
+
+  await startNewMusterd(second);
+  expect(await waitsFor(byHand)).toEqual([expect.stringMatching(/^confirmation: /)]);
+  await expect(cluster.root.finishUpgrade()).rejects.toMatchObject(notNow('waits for the leader'));
+  lead(previous.recordVersion);
+  await expect(byHand.finishUpgrade()).rejects.toMatchObject(notNow('the new musterd on'));
+  await removeKey('leader');
+  await expect(byHand.finishUpgrade()).rejects.toMatchObject(notNow('no leader'));
+
+  lead(recordVersion);
+  expect(await byHand.finishUpgrade()).toEqual({ format: 2 });
+  expect(await waitsFor(byHand)).toEqual([]);
+  expect(await byHand.finishUpgrade()).toEqual({ format: 2 });
+});
+
+test('a leader whose term is over cannot raise the format', async () => {
+  const createRevision = (await snapshot()).leader?.createRevision ?? 0;
+  await removeKey('leader');
+  lead(previous.recordVersion);
+  const written = await cluster.placed.units.upgrade.raiseFormat({ createRevision });
+  expect([written.type, (await snapshot()).format]).toEqual(['conflict', 1]);
+});
+
+test('status names a machine from before the previous release', async () => {
+  const tooOld = async (version: number) => {
+    cluster.placed.addMachine(second, null, { recordVersion: version });
+    await snapshot();
+    return (await cluster.root.problems()).causes.filter(({ code }) => code === 'machine-too-old');
+  };
+  expect(await tooOld(previous.recordVersion)).toEqual([]);
+  expect(await tooOld(previous.recordVersion - 1)).toMatchObject([{ machines: [second] }]);
+});

@@ -1,0 +1,157 @@
+// An upgrade ends when the leader raises the format of the store. From then on, a musterd of the
+// previous release does not register, so the cluster would start its units a second time elsewhere.
+// The step therefore waits as long as any machine may still run that release, or go back to it.
+import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
+import type { Identity } from '../model/access.ts';
+import { isMachineRole } from '../model/access.ts';
+import {
+  isUnsupportedMusterd,
+  isUnsupportedVersion,
+  isUpgraded,
+  previousRelease,
+  recordVersion,
+} from '../model/releases.ts';
+import type { InstalledRelease } from '../model/releases.ts';
+import { isRestorePending } from '../recovery/restore.ts';
+import { manualPage } from '../runtime/manual.ts';
+import { shortList } from '../text/first-few.ts';
+import { unfinishedUndos } from '../updates/package-undo.ts';
+import type { ProblemFinder } from './finding.ts';
+
+export interface UpgradeObstacle {
+  readonly code: 'machines' | 'packages' | 'restore' | 'confirmation' | 'leader';
+  /** A phrase that follows "waits for". */
+  readonly text: string;
+  readonly remedy: string;
+}
+
+/**
+ * Lists what keeps the format from being raised.
+ * @param identities - the holders of certificates. A cluster that was made by hand has none, so
+ *   only its operator knows all its machines.
+ */
+export function upgradeObstacles(
+  snapshot: ClusterSnapshot,
+  identities: readonly Identity[] | undefined,
+): UpgradeObstacle[] {
+  const obstacles: UpgradeObstacle[] = [];
+
+  const behind = machinesNotUpgraded(snapshot, identities ?? []);
+  if (behind.length > 0)
+    obstacles.push({
+      code: 'machines',
+      text: `the new musterd on ${shortList(behind)}`,
+      remedy:
+        'Upgrade muster there, and start musterd. If a machine is gone for good: musterctl machine forget MACHINE',
+    });
+
+  if (mayRollPackagesBack(snapshot))
+    obstacles.push({
+      code: 'packages',
+      text: `the end of an OS update, whose rollback could bring muster ${previousRelease.version} back`,
+      remedy: 'See its progress: musterctl updates',
+    });
+
+  if (isRestorePending(snapshot.restore))
+    obstacles.push({
+      code: 'restore',
+      text: 'the end of the pause after the restore',
+      remedy: 'Check and accept the restore: musterctl accept',
+    });
+
+  if (identities === undefined)
+    obstacles.push({
+      code: 'confirmation',
+      text: 'your confirmation, because muster has no list of the machines in a cluster that was made by hand',
+      remedy:
+        'Once all are upgraded, including those that are off or have no agent: musterctl cluster finish-upgrade',
+    });
+
+  return obstacles;
+}
+
+/** Says what an unfinished upgrade waits for. The list is empty only if the upgrade is finished. */
+export function upgradeWaitsFor(
+  snapshot: ClusterSnapshot,
+  identities: readonly Identity[] | undefined,
+): UpgradeObstacle[] {
+  if (isUpgraded(snapshot)) return [];
+  const obstacles = upgradeObstacles(snapshot, identities);
+  if (obstacles.length > 0) return obstacles;
+  const text = 'the leader, which first saves a backup if automatic backups are on';
+  return [{ code: 'leader', text, remedy: 'If this lasts, check its backups: musterctl servers' }];
+}
+
+/** Returns the records of releases that have done their job, or no longer tell the truth. */
+export function obsoleteReleaseRecords(snapshot: ClusterSnapshot): InstalledRelease[] {
+  const records = [...snapshot.installedReleases.values()];
+  return isUpgraded(snapshot) ? records : records.filter((each) => !isProof(snapshot, each));
+}
+
+/** Returns the names of the machines that are not known to have this release, sorted. */
+function machinesNotUpgraded(snapshot: ClusterSnapshot, identities: readonly Identity[]): string[] {
+  const { machines, assignments, leader, installedReleases, hostnames } = snapshot;
+  const members = identities.filter(({ role, revoked }) => isMachineRole(role) && !revoked);
+  const certified = new Map(members.map(({ name, hostname }) => [name, hostname]));
+
+  const ids = new Set([...certified.keys(), ...machines.keys()]);
+  for (const byMachine of assignments.values()) for (const id of byMachine.keys()) ids.add(id);
+  if (leader !== null) ids.add(leader.machine);
+
+  return [...ids]
+    .filter((id) => {
+      const record = installedReleases.get(id);
+      return record === undefined || !isProof(snapshot, record);
+    })
+    .map((id) => machines.get(id)?.hostname ?? certified.get(id) ?? hostnames?.get(id) ?? id)
+    .sort();
+}
+
+/**
+ * The previous release knows nothing of these records, so a machine that goes back to it leaves its
+ * own behind. Then its presence or its leadership shows that. A record from a backup proves nothing,
+ * because restoring that backup is the way back for a whole cluster.
+ */
+function isProof(
+  { machines, leader, restore }: ClusterSnapshot,
+  record: InstalledRelease,
+): boolean {
+  if (record.modRevision < (restore?.firstRevision ?? 0)) return false;
+  const leading = leader?.machine === record.machine ? leader : undefined;
+  return [record, machines.get(record.machine), leading].every(
+    (each) => each === undefined || (each.recordVersion ?? 0) >= recordVersion,
+  );
+}
+
+function mayRollPackagesBack({ packageUpdates, machines }: ClusterSnapshot): boolean {
+  const isUpdating = packageUpdates
+    .values()
+    .some((updates) => updates.begun.length > 0 || unfinishedUndos(updates).length > 0);
+  const keepsOldFiles = machines.values().some(({ system }) => {
+    const undo = system?.packages?.undo;
+    return undo?.state === 'kept' && undo.refusal === undefined;
+  });
+  return isUpdating || keepsOldFiles;
+}
+
+/** A server without an agent has no presence, and shows only as the leader or by its health. */
+export const findUnsupportedMachines: ProblemFinder = ({ snapshot, survey }) => {
+  const { machines, leader } = snapshot;
+  const ids = new Set([
+    ...[...machines.values()].filter(isUnsupportedMusterd).map(({ id }) => id),
+    ...(leader !== null && isUnsupportedMusterd(leader) ? [leader.machine] : []),
+    ...(survey?.servers ?? []).flatMap(({ health }) =>
+      health !== null && isUnsupportedVersion(health.version) ? health.machine : [],
+    ),
+  ]);
+  if (ids.size === 0) return [];
+
+  const sorted = [...ids].sort();
+  const { version } = previousRelease;
+  return {
+    title: `muster is too old on ${shortList(sorted)}`,
+    why: `This release works only beside ${version}. A musterd from before that gets no new units, and ignores later options if it leads or runs the proxy.`,
+    remedy: `Upgrade to ${version} there, and then to this release: ${manualPage('docs/guides/upgrade.md')}`,
+    machines: sorted,
+  };
+};

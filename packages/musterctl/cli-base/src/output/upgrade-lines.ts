@@ -1,0 +1,9 @@
+import { escapeControls } from '@muster/core';
+import type { ClusterProblemsBody } from '@muster/protocol';
+
+/** Returns the lines of `musterctl status` about an upgrade that is not finished. */
+export function upgradeLines(waitsFor: ClusterProblemsBody['upgradeWaitsFor'] = []): string[] {
+  return waitsFor
+    .flatMap(({ text, remedy }) => [`The upgrade of muster waits for ${text}.`, `  ${remedy}`])
+    .map(escapeControls);
+}
