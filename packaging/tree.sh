@@ -86,7 +86,7 @@ make_deb() {
   kib=$(find "$root" -type f -printf '%s\n' | awk '{ sum += $1 } END { printf "%d", sum / 1024 }')
   sed "s/@VERSION@/$version/; s/@ARCH@/$DEBIAN_ARCH/; s/@SIZE@/$kib/" packaging/debian/control |
     put "$root/DEBIAN/control"
-  install -t "$root/DEBIAN" packaging/debian/{postinst,prerm,postrm}
+  install -t "$root/DEBIAN" packaging/debian/{preinst,postinst,prerm,postrm}
   (cd "$root" && find usr -type f | sort | xargs md5sum >DEBIAN/md5sums)
   say "compressing the .deb for $ARCH"
   quietly dpkg-deb --root-owner-group "${compression[@]}" --build "$root" "$root.deb"

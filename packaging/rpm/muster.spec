@@ -14,6 +14,7 @@ AutoReqProv: no
 # Distributions agree on the names of libraries, but not on those of their packages.
 Requires: libc.so.6(GLIBC_2.34)(64bit), libgcc_s.so.1()(64bit), libstdc++.so.6()(64bit)
 Requires: libatomic.so.1()(64bit), libnss_systemd.so.2()(64bit), systemd, (dbus or dbus-1)
+Requires(pre): systemd, coreutils, grep, sed
 Requires(post): systemd, /usr/bin/systemd-sysusers, grep
 Requires(preun): systemd, coreutils, gawk, grep
 Recommends: /usr/bin/curl, ca-certificates, (iproute or iproute2)
@@ -28,9 +29,13 @@ or "musterctl join".
 mkdir -p "%{buildroot}"
 cp -al "%{muster_tree}/etc" "%{muster_tree}/usr" "%{buildroot}/"
 
-%post
+%pre
 # The scripts are those of the .deb, and get dpkg's arguments. rpm passes the number of versions
 # that are installed after this step.
+if [ "$1" -gt 1 ]; then set -- upgrade; else set -- install; fi
+%include %{muster_scripts}/preinst
+
+%post
 if [ "$1" -gt 1 ]; then set -- configure older; else set -- configure; fi
 %include %{muster_scripts}/postinst
 

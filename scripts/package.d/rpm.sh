@@ -8,7 +8,7 @@ make_rpm() {
   make_tree "$top/tree"
   arrange_for_rpm "$top/tree/usr"
   put "$top/tree/etc/needrestart/conf.d/muster-units.conf" <packaging/needrestart.conf
-  for script in postinst prerm postrm; do
+  for script in preinst postinst prerm postrm; do
     sed '1d; s/%/%%/g' "packaging/debian/$script" | put "$top/scripts/$script"
   done
   say "compressing the RPM for $ARCH"

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # The steps of `musterctl setup` that change a host. Arguments: STEP [ARGUMENT...]
-# Needs apt.sh, receive-files.sh and restore-host.sh.
+# Needs apt.sh, local-musterd.sh, receive-files.sh and restore-host.sh.
 set -eo pipefail
 
 readonly lock_file=/run/muster-setup.lock
@@ -49,8 +49,7 @@ clean_up_installation() {
     systemctl disable --now "$name.service" &>/dev/null || true
   done
   if ((status == 0)); then
-    # muster 0.4.0 used the second directory.
-    rm -rf "$work_directory" /var/cache/muster-setup
+    rm -rf "$work_directory"
   else
     # The received files stay for the next run.
     find "$work_directory" -mindepth 1 -maxdepth 1 -type d -exec rm -rf {} + 2>/dev/null || true
@@ -119,7 +118,7 @@ wait_for_new_musterd() {
   report_progress 'waiting for the new musterd'
   version=$(musterd --version)
   for _ in {1..120}; do
-    if [[ $(own_row_in_cluster) == *[[:space:]]"${version##* }" ]]; then
+    if [[ $(own_row_in_cluster) == *[[:space:]]"${version##* }" ]] || works_without_agent; then
       return
     fi
     sleep 1

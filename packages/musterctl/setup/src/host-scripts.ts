@@ -2,6 +2,7 @@ import { resticScript, sftpScript } from '@muster/data';
 import aptScript from './apt.sh';
 import changeScript from './change-host.sh';
 import inspectScript from './inspect-host.sh';
+import localMusterdScript from './local-musterd.sh';
 import receiveScript from './receive-files.sh';
 import restoreScript from './restore-host.sh';
 
@@ -10,6 +11,7 @@ const inspectMinutes = {
   'check-root': 2,
   'wait-for-lock': 60,
   probe: 2,
+  'works-without-agent': 2,
   'package-fields': 5,
   'source-addresses': 2,
   'announce-id': 2,
@@ -52,10 +54,17 @@ export interface HostScript<Step extends string> {
 }
 
 export const inspectHost: HostScript<InspectStep> = {
-  text: [sftpScript, resticScript, restoreScript, inspectScript].join('\n'),
+  text: [sftpScript, resticScript, restoreScript, localMusterdScript, inspectScript].join('\n'),
   minutes: inspectMinutes,
 };
 export const changeHost: HostScript<ChangeStep> = {
-  text: [sftpScript, aptScript, receiveScript, restoreScript, changeScript].join('\n'),
+  text: [
+    sftpScript,
+    aptScript,
+    receiveScript,
+    restoreScript,
+    localMusterdScript,
+    changeScript,
+  ].join('\n'),
   minutes: changeMinutes,
 };

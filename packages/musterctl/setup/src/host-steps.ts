@@ -7,7 +7,6 @@ import type {
   SchedulerPolicyBody,
   ServersBody,
 } from '@muster/protocol';
-import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { ClusterFacts } from './plan.ts';
 import type { Host } from './ssh-host.ts';
 
@@ -59,9 +58,7 @@ export async function askServer<T>(server: Host, ...args: readonly string[]): Pr
 
 /** Turns the firewall on, unless somebody has turned it off since an interrupted run. */
 export async function closePorts(server: Host, step: StepReporter): Promise<void> {
-  const { firewall } = await askServer<{ firewall?: { isOn: boolean | null } }>(server, 'cluster');
-  if (firewall === undefined)
-    throw new CommandFailedError('the muster on these hosts is too old for setup: use a newer one');
+  const { firewall } = await askServer<{ firewall: FirewallBody }>(server, 'cluster');
   if (firewall.isOn === false) return;
   await server.change('turn-on-firewall', { onLine: step(server, 'turning on the firewall') });
 }
@@ -115,13 +112,13 @@ export async function rememberPackages(server: Host, added: readonly string[]): 
 export async function readSettings(
   server: Host,
 ): Promise<Omit<ClusterFacts, 'servers' | 'present'>> {
-  type Settings = SchedulerPolicyBody & { encryption?: EncryptionBody; firewall?: FirewallBody };
+  type Settings = SchedulerPolicyBody & { encryption: EncryptionBody; firewall: FirewallBody };
   const { packages = [], encryption, firewall } = await askServer<Settings>(server, 'cluster');
-  const isEncrypted = encryption?.isOn === true;
+  const isEncrypted = encryption.isOn === true;
   return {
     packages: [...new Set([...packages, ...(isEncrypted ? tunnelPackages : [])])],
     isEncrypted,
-    leavesEtcdOpen: firewall?.isOn === true && firewall.closesEtcd == null,
-    isEncryptionTurnedOff: encryption?.isOn === false && encryption.refusal.length === 0,
+    leavesEtcdOpen: firewall.isOn === true && firewall.closesEtcd == null,
+    isEncryptionTurnedOff: encryption.isOn === false && encryption.refusal.length === 0,
   };
 }

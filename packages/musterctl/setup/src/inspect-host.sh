@@ -1,5 +1,6 @@
 # shellcheck shell=bash
 # The steps of `musterctl setup` that change no file on a host. Arguments: STEP [ARGUMENT...]
+# Needs local-musterd.sh.
 # $0 has the value of SSH_CONNECTION, which sudo removes from the environment.
 set -e
 
@@ -130,6 +131,7 @@ probe() {
   field architecture supported_architecture
   field addresses hostname -I
   field muster compare_muster "$version"
+  field version dpkg-query -W -f '${Version}' muster
   field missing missing_packages "$@"
   field haproxy haproxy_version
   field musterd systemctl is-active musterd.service
@@ -222,6 +224,7 @@ case $step in
   check-root) ;;
   wait-for-lock) wait_for_lock ;;
   probe) probe "$@" ;;
+  works-without-agent) works_without_agent ;;
   package-fields) package_fields ;;
   source-addresses) source_addresses "$@" ;;
   announce-id) announce_id "$@" ;;

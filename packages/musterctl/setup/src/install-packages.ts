@@ -42,7 +42,8 @@ const progressIntervalMs = 5000;
 const progressPrefix = 'setup: ';
 
 /**
- * Members come first and one at a time, so that no new host joins an older cluster.
+ * Members come first and one at a time, so that the cluster stays available. New hosts then
+ * join a cluster that has their version.
  * @param addresses - where the hosts reach each other, to pass muster's package on
  */
 export async function installEverywhere(

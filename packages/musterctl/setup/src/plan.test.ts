@@ -23,6 +23,7 @@ function fresh(shown: string, changes: Partial<HostFacts> = {}): HostFacts {
     architecture: 'amd64',
     addresses: [addressOf(shown)],
     muster: 'missing',
+    version: '',
     missing: ['haproxy', 'nodejs'],
     haproxy: null,
     isMusterdActive: false,
@@ -41,6 +42,7 @@ function member(shown: string, role: Role, changes: Partial<HostFacts> = {}, clu
   const own = { role, address: addressOf(shown), etcd: null, cluster };
   return fresh(shown, {
     muster: 'same',
+    version: '0.7.0',
     missing: [],
     isMusterdActive: true,
     member: own,
@@ -60,6 +62,7 @@ const clusterOf = (servers: string, present = servers, leaving = ''): ClusterFac
     id: idOf(hostname),
     hostname,
     address: addressOf(hostname),
+    version: '0.7.0',
   })),
   packages: [],
 });
@@ -313,4 +316,17 @@ test.each([
 ])('after "%s", setup would open the ports %j', (command, ports) => {
   const host = fresh('a', { ufw: { commands: [command], hasIpv6: true } });
   expect(plan([host]).flatMap(proxyPortsWithoutRule)).toEqual(ports);
+});
+
+test('a member from before the previous release is refused, also one that is not named', () => {
+  const old = { muster: 'older', version: '0.6.0' } as const;
+  const refusal = 'b has muster 0.6.0, and this release can only follow 0.7.0';
+  const cluster = clusterOf('ab');
+  const present = cluster.present.map((each) =>
+    each.hostname === 'b' ? { ...each, ...old } : each,
+  );
+
+  expect(() => plan([member('a', 'server'), member('b', 'server', old)])).toThrow(refusal);
+  expect(() => plan([member('a', 'server')], {}, { ...cluster, present })).toThrow(refusal);
+  expect(plan([fresh('a', old)])).toMatchObject([{ installsMuster: true }]);
 });

@@ -1,4 +1,11 @@
-import { groupBy, isPublicAddress, tunnelPackages } from '@muster/core';
+import {
+  groupBy,
+  isPublicAddress,
+  isUnsupportedVersion,
+  manualPage,
+  previousRelease,
+  tunnelPackages,
+} from '@muster/core';
 import { isSupportedHaproxy } from '@muster/core/routes';
 import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { HostFacts, Member, Role } from './probe.ts';
@@ -32,11 +39,12 @@ export interface ClusterFacts {
     readonly id: string;
     readonly hostname: string;
     readonly address: string | null;
+    readonly version: string;
   }[];
   /** The Debian packages that earlier runs of setup have installed. */
   readonly packages: readonly string[];
   readonly isEncrypted?: boolean;
-  /** The firewall is on, and nobody has chosen whether it closes etcd's port, as after an upgrade. */
+  /** The firewall is on, and its stored setting does not say whether it closes etcd's port. */
   readonly leavesEtcdOpen?: boolean;
   /** The cluster has `encryption=off` by choice, and not by default. */
   readonly isEncryptionTurnedOff?: boolean;
@@ -150,9 +158,15 @@ function hostProblems(host: HostFacts, { architectures, force }: SetupWishes): s
     return ['runs a musterd that init or join has not set up: stop it, or leave this host out'];
   if (member !== null && muster === 'missing')
     return ["is a member, but has not installed muster's .deb: leave this host out"];
+  if (member !== null && isUnsupportedVersion(host.version)) return [skipsRelease(host.version)];
   if (member !== null && !host.isMusterdActive && host.pending === null && !host.isUpgrading)
     return ['is a member whose musterd does not run: start it, or leave this host out'];
   return member === null && force !== true ? haproxyProblems(host) : [];
+}
+
+function skipsRelease(version: string): string {
+  const previous = previousRelease.version;
+  return `has muster ${version}, and this release can only follow ${previous}: upgrade all machines to ${previous} first, see ${manualPage('docs/guides/upgrade.md')}`;
 }
 
 function haproxyProblems({ haproxy, system, release }: HostFacts): string[] {
@@ -210,6 +224,8 @@ export function planHosts<T extends HostFacts>(
   cluster: ClusterFacts,
   wishes: SetupWishes,
 ): (T & HostPlan)[] {
+  const unsupported = cluster.present.filter(({ version }) => isUnsupportedVersion(version));
+  refuseIfAny(unsupported.map(({ hostname, version }) => `${hostname} ${skipsRelease(version)}`));
   refuseIfAny(hosts.filter(isNewHost).flatMap((host) => clashes(host, cluster)));
   const founds = first.member === null || first.pending?.step === 'init';
   if (founds) refuseIfAny(hosts.flatMap(takenPortProblems));

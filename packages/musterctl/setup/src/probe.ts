@@ -18,6 +18,8 @@ export interface HostFacts {
   readonly addresses: readonly string[];
   /** Compares the installed package with the one that setup brings. */
   readonly muster: 'missing' | 'older' | 'same' | 'newer';
+  /** The version of the installed package, or '' if there is none. */
+  readonly version: string;
   /** Those of the wanted Debian packages that are not installed. */
   readonly missing: readonly string[];
   /** The version of HAProxy that is installed, or else that apt would install. Null if unknown. */
@@ -83,6 +85,7 @@ export async function probeHost(
     architecture: text('architecture'),
     addresses: words('addresses').sort((a, b) => isSsh(b) - isSsh(a)),
     muster: ages.find((age) => age === text('muster')) ?? 'missing',
+    version: text('version'),
     missing: words('missing'),
     haproxy: /^\d+\.\d+/.exec(text('haproxy'))?.[0] ?? null,
     isUpgrading: text('upgrade') !== '',

@@ -1,7 +1,6 @@
 import { escapeControls, messageOf } from '@muster/core';
 import type { BackupContents } from '@muster/core/recovery';
 import type { DataOperationBody, RestoreStatusBody, UnitBody } from '@muster/protocol';
-import { CommandFailedError } from '@muster/cli-base/args/errors';
 import type { ResticEnv } from './read-restic-env.ts';
 import type { CommandContext } from '@muster/cli-base/connection/context';
 import { selectCluster, selectedCluster } from '@muster/cli-base/connection/logins';
@@ -97,7 +96,7 @@ async function restoreOnHosts(
   for (const { host, role } of hosts.filter((each) => each.step === 'join'))
     await joinOn(host, { role, address, server: first.host }, step);
   const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
-  assertMembersPresent(hosts, present);
+  await assertMembersPresent(hosts, present);
 
   const musterctl = await logInToRestored(setup, present);
   await resumeCluster(setup, plan);
@@ -161,8 +160,7 @@ async function fetchAndConfirm(setup: Restoration): Promise<RestorePlan> {
       onLine: step(first.host, `reading the latest backup in ${storage.location}`),
     });
     const contents = await readContents(first.host);
-    if (!contents)
-      throw new CommandFailedError('the muster on these hosts is too old for --restore');
+    if (contents === null) throw new Error('the host has not stored the contents of the backup');
     assertNewMachineIds(setup, contents);
     const plan = await showPlan(setup, contents);
     const question =

@@ -113,13 +113,7 @@ async function formCluster(
     await turnOnRebalancing(first.host);
   }
 
-  // This fails while a machine has an older muster, which must not keep hosts from joining.
-  if (newPackages.length > 0)
-    await rememberPackages(first.host, newPackages).catch((error: unknown) =>
-      warn(context, [
-        `the cluster has not stored the packages, so repeat --install next time: ${messageOf(error)}`,
-      ]),
-    );
+  if (newPackages.length > 0) await rememberPackages(first.host, newPackages);
 
   try {
     for (const { host, role } of hosts.filter((each) => each.step === 'join'))
@@ -134,7 +128,7 @@ async function formCluster(
   }
 
   const present = await askServer<ClusterFacts['present']>(first.host, 'list-machines');
-  assertMembersPresent(hosts, present);
+  await assertMembersPresent(hosts, present);
   await saveLogin(setup);
   saveDestinations(setup, present);
 
@@ -345,15 +339,18 @@ async function wantsUfwRules({ context, options }: Setup): Promise<boolean> {
 }
 
 /** A machine that the cluster has forgotten still has the files of a member. */
-export function assertMembersPresent(
-  hosts: readonly HostPlan[],
+export async function assertMembersPresent(
+  hosts: readonly PlannedHost[],
   present: ClusterFacts['present'],
-): void {
-  const absent = hosts.find(({ id }) => !present.some((machine) => machine.id === id));
-  if (absent === undefined) return;
-  throw new CommandFailedError(
-    `${absent.shown} is not present in the cluster: "musterctl status" there says why. If it was removed, run "musterctl leave --force" there, and setup again`,
-  );
+): Promise<void> {
+  for (const { id, shown, host } of hosts) {
+    if (present.some((machine) => machine.id === id)) continue;
+    await host.read('works-without-agent').catch(() => {
+      throw new CommandFailedError(
+        `${shown} is not present in the cluster: "musterctl status" there says why. If it was removed, run "musterctl leave --force" there, and setup again`,
+      );
+    });
+  }
 }
 
 export function warn({ terminal }: CommandContext, warnings: readonly string[]): void {

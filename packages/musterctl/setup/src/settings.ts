@@ -145,14 +145,13 @@ async function updatesChanges(
   const settings = [
     ...(window === undefined ? [] : [`window=${window}`]),
     ...(chosen?.install ? [] : ['install=all']),
-    ...(chosen === undefined ? ['soak=12h'] : []),
+    ...(chosen === undefined ? ['soak=12h', 'rollback=packages'] : []),
   ];
   const managed = unattended.filter(
     ({ id }) => !now?.machines.some(({ machine, group }) => machine === id && group !== 'default'),
   );
-  const rollback = chosen === undefined ? ['rollback=packages'] : [];
   const parts = [
-    settings.length > 0 && `${[...settings, ...rollback].join(' ')}, with rolling reboots`,
+    settings.length > 0 && `${settings.join(' ')}, with rolling reboots`,
     managed.length > 0 &&
       `turn unattended-upgrades off on ${managed.map(({ shown }) => shown).join(', ')}`,
     managed.length > 0 &&
@@ -160,7 +159,8 @@ async function updatesChanges(
       'muster also updates from sources that unattended-upgrades ignores',
   ];
   const apply: SettingChange['apply'] = async (onLine) => {
-    if (settings.length > 0) await setUpdates(first.host, { settings, rollback }, onLine);
+    const args = ['updates', 'set', ...settings];
+    if (settings.length > 0) await first.host.change('musterctl', { args, onLine });
     // This comes second, so that a failure leaves no host without any updates.
     for (const { host } of managed) await host.change('turn-off-unattended-upgrades');
     if (window !== undefined && chosen !== undefined && chosen.rollback !== true)
@@ -168,24 +168,6 @@ async function updatesChanges(
   };
   const warnings = managed.flatMap(exclusionWarnings);
   return [{ name: 'OS updates', text: parts.filter(Boolean).join('; '), warnings, apply }];
-}
-
-/** A machine with an older muster makes the cluster refuse the rollback, but not the updates. */
-async function setUpdates(
-  server: Host,
-  { settings, rollback }: Record<'settings' | 'rollback', readonly string[]>,
-  onLine: (line: string) => void,
-): Promise<void> {
-  const set = (words: readonly string[]): Promise<void> =>
-    server.change('musterctl', { args: ['updates', 'set', ...words], onLine });
-  try {
-    await set([...settings, ...rollback]);
-  } catch (error) {
-    if (rollback.length === 0) throw error;
-    await set(settings);
-    onLine(`The rollback could not be turned on: ${messageOf(error)}`);
-    onLine(rollbackHint);
-  }
 }
 
 function exclusionWarnings({ shown, blacklist, blacklisted }: HostFacts): string[] {
