@@ -5,14 +5,7 @@ const repository = path.resolve(__dirname, '../../../../..');
 const manual = filesIn('docs', /\.md$/);
 const written = manual.filter((page) => !page.includes('/generated/'));
 const designNotes = manual.filter((page) => page.startsWith('docs/internals/'));
-/** Messages of released versions name these pages, which now only link to another. */
-const movedPages = [
-  'docs/guides/encryption.md',
-  'docs/guides/firewall.md',
-  'docs/guides/postgresql-archive.md',
-  'docs/reference/postgresql.md',
-];
-const userPages = manual.filter((page) => ![...designNotes, ...movedPages].includes(page));
+const userPages = manual.filter((page) => !designNotes.includes(page));
 /** The READMEs of the packages. */
 const readmes = filesIn('packages', /\.md$/).filter((page) =>
   /^packages\/(?:dev\/|musterctl\/)?(?:[^/]+\/)?[^/]+$/.test(page),
@@ -61,7 +54,6 @@ test.each([
 });
 
 test.each([
-  ...movedPages.map((file) => ({ file, anchor: undefined })),
   ...'backup compose disaster-recovery git https projects secrets troubleshooting'
     .split(' ')
     .map((guide) => ({ file: `docs/guides/${guide}.md`, anchor: undefined })),
