@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { firewallPortsOf, StoreUnavailableError } from '@muster/core';
@@ -27,7 +27,7 @@ let isOnline: boolean;
 let isOnHold: boolean;
 let now: number;
 let settings: Watch<{ isOn?: boolean; allow: string[]; closesEtcd?: boolean }>;
-let machines: Watch<{ address: string; addresses: string[]; recordVersion?: number }>;
+let machines: Watch<{ address: string; addresses: string[] }>;
 let holders: Map<string, Pick<Identity, 'address' | 'revoked'>>;
 let units: string[];
 let listening: number[];
@@ -191,23 +191,29 @@ test('a machine that cannot load the rules starts its units, and reports why', a
 describe('with firewall-etcd=closed', () => {
   const closed = all.replace('7452', '7452,7451');
   const worker = { name: 'w', generation: 1 };
-  const runs = (recordVersion: number) =>
-    machines.records.set('w', { address: '192.0.2.2', addresses: ['fd00::2'], recordVersion });
 
   beforeEach(() => {
     settings.records.set('firewall', { isOn: true, allow: [], closesEtcd: true });
-    runs(23);
+    machines.records.set('w', { address: '192.0.2.2', addresses: ['fd00::2'] });
   });
 
-  test('the port is open while an older machine is a member, even one that is down', async () => {
-    runs(22);
-    expect(await enforced(boot())).toBe(all);
-    machines.records.clear();
-    expect(await enforced(boot())).toBe(all);
-    runs(23);
+  test('the port stays closed while a machine is down', async () => {
     expect(await enforced(boot())).toBe(closed);
     machines.records.clear();
     expect(await enforced(boot())).toBe(closed);
+  });
+
+  test('firewall.json tells 0.7.0 that each machine asks for admission, even one that is down', async () => {
+    const path = join(stateDirectory, 'firewall.json');
+    await enforced(boot());
+    machines.records.clear();
+    settings.records.set('firewall', { isOn: true, allow: ['10.0.0.0/8'], closesEtcd: true });
+    await enforced(boot());
+    const saved = JSON.parse(readFileSync(path, 'utf8')) as { allow: string[]; machines: object[] };
+    expect(saved.allow).toEqual(['10.0.0.0/8']);
+    expect(saved.machines).toEqual([
+      { id: 'w', addresses: ['fd00::2', '192.0.2.2'], asksForAdmission: true },
+    ]);
   });
 
   test('the port is open during the hold after a restore, but not in an outage', async () => {
