@@ -46,7 +46,7 @@ export interface ExtraServerHealth {
  * The reasons why a reachable machine of this cluster does not follow a restore notice:
  * - `two-clusters`: the machine works with another etcd.
  * - `ahead`: it has acted on a higher revision than that of the restore.
- * - `older`: its musterd is too old for restore notices.
+ * - `older`: it refuses notices. Only servers of 0.7.0 and stored reports still have this reason.
  * - `unknown`: its certificate is newer than the backup.
  */
 export const unrestoredMachineReasons = ['two-clusters', 'ahead', 'older', 'unknown'] as const;

@@ -128,7 +128,7 @@ const texts = {
       'Restore again while they can be reached, which loses the changes since this restore: musterctl restore FILE --force',
   },
   older: {
-    why: 'They take no notices, as an older musterd does. Their units keep running.',
+    why: 'They take no notices. Their units keep running.',
     remedy: 'Upgrade muster there. If they do not follow then, run there: musterctl join ADDRESS',
   },
   unknown: {

@@ -246,7 +246,7 @@ async function announceNewAddress(
     await forEachLimited(due, maxConcurrentCalls, async (machine) => {
       if ((await sendRestoreNotice(machine, signed, options)) === null) return;
       const answer = await fetchEtcdReport(machine, options);
-      if (answer !== 'older' && answer?.servers.includes(address) === true) untold.delete(machine);
+      if (answer?.servers.includes(address) === true) untold.delete(machine);
       else again.push(machine);
     });
     due = again;

@@ -2,7 +2,7 @@ import { setMaxListeners } from 'node:events';
 import { isIP } from 'node:net';
 import { checkServerIdentity } from 'node:tls';
 import type { PeerCertificate } from 'node:tls';
-import { ApiError, createApiClient, isTooOld } from '@muster/client';
+import { createApiClient } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import type { TlsMaterial } from '@muster/control/common/peers';
 import { forEachLimited, generationFromSerial, linkSignals, parseRecord } from '@muster/core';
@@ -47,7 +47,7 @@ export const maxConcurrentCalls = 128;
 
 /**
  * Asks machines for the state of the etcd store that they use. Never rejects.
- * @returns the report by address, or null if a machine does not respond or its musterd is too old
+ * @returns the report by address, or null if a machine does not respond
  */
 export async function fetchEtcdReports(
   options: MachineCallOptions & { readonly addresses: readonly string[] },
@@ -55,20 +55,16 @@ export async function fetchEtcdReports(
   const answers = new Map<string, VerifiedEtcdReport | null>();
   for (const address of options.addresses) answers.set(address, null);
   await forEachLimited([...answers.keys()], maxConcurrentCalls, async (address) => {
-    const answer = await fetchEtcdReport(address, options);
-    if (answer !== 'older') answers.set(address, answer);
+    answers.set(address, await fetchEtcdReport(address, options));
   });
   return answers;
 }
 
-/**
- * Asks one machine for the state of its store. Returns null if it does not respond, and `older` if
- * its musterd lacks the endpoint, or times out after the handshake because it waits for etcd.
- */
+/** Asks one machine for the state of its store. Returns null if it does not respond or refuses. */
 export async function fetchEtcdReport(
   address: string,
   options: MachineCallOptions,
-): Promise<VerifiedEtcdReport | 'older' | null> {
+): Promise<VerifiedEtcdReport | null> {
   let callee: Callee | undefined;
   const { signal, unlink } = callSignal(options);
   try {
@@ -78,9 +74,8 @@ export async function fetchEtcdReport(
     const known = callee;
     const parsed = parseRecord(text, (f) => readReport(f, known, options.tls.ca));
     return parsed.type === 'parsed' ? parsed.record : null;
-  } catch (error) {
-    const isRefused = error instanceof ApiError && (isTooOld(error) || error.status === 503);
-    return isRefused || (callee !== undefined && signal.aborted) ? 'older' : null;
+  } catch {
+    return null;
   } finally {
     unlink();
   }

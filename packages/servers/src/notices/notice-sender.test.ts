@@ -25,7 +25,7 @@ const holders = new Map([holderOf('w'), holderOf('out', revoked)].map((h) => [h.
 
 let clock: VirtualClock;
 let sender: RestoreNoticeSender;
-let answers: Map<string, VerifiedEtcdReport | 'older'>;
+let answers: Map<string, VerifiedEtcdReport>;
 let outcome: RestoreNoticeOutcome;
 
 beforeEach(() => {
@@ -90,7 +90,6 @@ test.each([
   ['two-clusters', answerOf({ isStoreWorking: true })],
   ['two-clusters', answerOf({ isStoreWorking: true, machine: 'out', role: 'server' })],
   ['ahead', answerOf({ revision: 1000 })],
-  ['older', 'older' as const],
   ['unknown', answerOf({ machine: 'new' })],
   ['unknown', answerOf({ generation: 2, restore: notice.restore })],
   [undefined, answerOf({ isStoreWorking: true, machine: 'out' })],

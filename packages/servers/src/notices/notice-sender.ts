@@ -18,7 +18,7 @@ interface Round {
 }
 
 interface NoticeCalls {
-  readonly ask: (address: string) => Promise<VerifiedEtcdReport | 'older' | null>;
+  readonly ask: (address: string) => Promise<VerifiedEtcdReport | null>;
   readonly send: (address: string, notice: VerifiedNotice) => Promise<RestoreNoticeOutcome | null>;
 }
 
@@ -97,9 +97,8 @@ export class RestoreNoticeSender {
       };
       this.#targets.set(address, target);
       if (answer === null) return;
-      const reason = answer === 'older' ? answer : unrestoredReason(answer, round);
+      const reason = unrestoredReason(answer, round);
       target.unrestored = reason && { reason, address, seenAt: now };
-      if (answer === 'older') return;
       target.isSettled =
         answer.isStoreWorking && isSameRestore(answer.restore, round.notice.restore);
       if (target.isSettled) return void this.#hints.delete(address);

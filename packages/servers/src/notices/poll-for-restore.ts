@@ -25,7 +25,7 @@ export async function pollForRestoreNotice(
   const answers: VerifiedEtcdReport[] = [];
   const ask = async (address: string): Promise<void> => {
     const answer = await fetchEtcdReport(address, { ...options, limitMs, signal: enough.signal });
-    if (answer === null || answer === 'older') return;
+    if (answer === null) return;
     answers.push(answer);
     if (servesStore(answer, own)) enough.abort();
   };

@@ -22,7 +22,6 @@ interface RoundOptions extends MemberContext {
   readonly health: Pick<LocalServerHealth, 'report'>;
 }
 
-/** The request timeout. It exceeds the 3 s that an older musterd without etcd needs to refuse. */
 const callTimeoutMs = 4000;
 /** How often a follower reads the presence records to learn the workers' current addresses. */
 const readMachinesEveryMs = 300_000;
