@@ -8,7 +8,7 @@ import { serverName, splitJoinToken } from '@muster/trust';
 import { connectToEtcd } from '../setup/connection.ts';
 import type { Setup } from '../setup/setup.ts';
 
-/** Asks a server whether a token is valid and for servers. An older server cannot tell. */
+/** Asks a server whether a token is valid and for servers. */
 export async function isServerToken(
   { config }: Setup,
   { servers, token }: { readonly servers: readonly string[]; readonly token: string },

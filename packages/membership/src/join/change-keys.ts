@@ -45,8 +45,7 @@ export async function prepareKeyChange(
   const actedOn = Math.max(lastActedOnRevision(known), known.restore?.firstRevision ?? 0);
   return {
     key,
-    // An older server reads only `boundTo`.
-    details: { memberOf: known.clusterId, boundTo: known.clusterId, actedOn },
+    details: { memberOf: known.clusterId, actedOn },
     install: async (credentials) => {
       await stopMusterd(setup);
       // A running etcd would go on trusting the CA that it has read at its start.

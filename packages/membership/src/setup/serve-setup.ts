@@ -44,7 +44,7 @@ export async function serveSetupRequest(
     const request = await receive<SetupRequest>();
     const setup = await prepare(request, send);
     await carryOut(setup, request);
-    // An older musterctl takes a new type of message for an error, but ignores these fields.
+    // The result is an empty step, because musterctl 0.7.0 takes an unknown type for an error.
     send('step', '', await machineResult(setup));
   } catch (error) {
     send(errorType(error), messageOf(error));
