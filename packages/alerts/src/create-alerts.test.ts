@@ -276,8 +276,6 @@ test('settings that would have no effect are refused', async () => {
   await expect(c.client.setNotify({ afterMs: 0 })).rejects.toThrow('nobody would be told');
   const webhook = hook.url.replace(secret, '100%');
   await expect(c.client.setNotify({ webhook })).rejects.toThrow('%25');
-  c.made.setMachine(2, { recordVersion: 10 });
-  await expect(c.client.setNotify({ webhook: hook.url })).rejects.toThrow('too old');
 });
 
 test('a webhook that fails its test does not replace the stored one', async () => {

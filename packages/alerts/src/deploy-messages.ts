@@ -41,7 +41,7 @@ function isDeploy({ units, restores }: ProjectRevision): boolean {
   return units.size > 0 && restores === undefined;
 }
 
-/** Its state is `ended`, because it opens no problem, and an older musterd can read that. */
+/** Its state is `ended`, because it opens no problem. */
 function deployMessage(deploy: ProjectRevision, id: string, at: number): AlertEvent {
   const { project, number, origin } = deploy;
   const from = /^[\da-f]+(-dirty)?$/.test(origin.commit ?? '') ? `, from ${origin.commit}` : '';

@@ -21,7 +21,7 @@ let got: { cluster: string; text: string; changes: AlertEvent[] }[] = [];
 let elapsedMs = 0;
 /** The servers of five that run. */
 let running: number[] = [];
-/** The servers that run an older musterd. */
+/** The servers that run the previous release. */
 let older: number[] = [];
 let settings: NotifySettings | null = null;
 let inEtcd: { restore: string | null; open: OngoingAlert[] };
@@ -66,7 +66,7 @@ function survey(): ServerSurvey {
     if (!running.includes(n)) return seenServer(n, silentMember, { health: null });
     const seen = seenServer(n, { hasLeader: hasLeader() });
     if (!older.includes(n)) return seen;
-    return { ...seen, health: seen.health && { ...seen.health, version: '0.0.1' } };
+    return { ...seen, health: seen.health && { ...seen.health, version: '0.7.0' } };
   });
   return { servers };
 }
@@ -205,11 +205,11 @@ test.each(['', '[]', '{"target":{},"open":[],"unsent":[]}'])(
   },
 );
 
-test('a server does not leave the alert to an older musterd', async () => {
+test('a server leaves the alert to one with a lower id that runs another release', async () => {
   const server = await start(4);
   [running, older] = [[2, 4], [2]];
   await pass(100, server);
-  expect(texts()).toEqual([`Began: ${title(4)}`]);
+  expect(texts()).toEqual([]);
 });
 
 test("the leader's alerts that a recovery has dropped are ended once, and no others", async () => {

@@ -41,7 +41,7 @@ interface SavedAlerts {
   readonly target: Awaited<ReturnType<AlertSettingsRegistry['read']>>;
   readonly open: readonly OngoingAlert[];
   readonly unsent: readonly AlertEvent[];
-  /** A copy of the leader's open alerts. Absent in the file of an older musterd. */
+  /** A copy of the leader's open alerts. Absent until they have been read once. */
   readonly ofLeader?: Awaited<ReturnType<AlertSettingsRegistry['readOpen']>> | undefined;
 }
 
@@ -124,12 +124,9 @@ export class MajorityAlerts {
     const { target, open, unsent } = this.#saved;
     if (target === null || hasLeader === (open.length === 0)) return;
     if (!hasLeader && forgottenServerProblem(survey) !== null) return;
-    // Of several surviving servers, only the one with the lowest id begins an alert. Those with
-    // another version do not count, because an older musterd sends none.
+    // Of several surviving servers, only the one with the lowest id begins an alert.
     const reports = survey.servers.flatMap(({ health }) => health ?? []);
-    const version = reports.find((each) => each.machine === machine)?.version;
-    if (!hasLeader && reports.some((each) => each.machine < machine && each.version === version))
-      return;
+    if (!hasLeader && reports.some((each) => each.machine < machine)) return;
     const waitMs = Math.max(settleMs, hasLeader ? 0 : target.settings.afterMs);
     if (clock.monotonic() - this.#seen.since < waitMs) return;
     const alert = open[0] ?? lostMajorityAlert(survey, machine);

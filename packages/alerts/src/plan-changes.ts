@@ -59,7 +59,7 @@ function isNews(
   if (open === undefined) return true;
   if (commit !== undefined) return commit !== open.commit;
   if (title === open.title) return false;
-  // Nothing is known about the services of an alert that an older musterd has sent.
+  // An alert that was stored up to 0.6.0 does not name its services.
   const told = open.down ?? down;
   if (told.length < maxDown && down.some((service) => !told.includes(service))) return true;
   return blockedUnits.some((unit) => !history?.reported?.units.has(unit));
