@@ -6,7 +6,6 @@ import {
   parseUnitFile,
   ReconcileLoop,
   credentialRestartRevision,
-  StoreUnavailableError,
   untilAborted,
 } from '@muster/core';
 import type {
@@ -148,7 +147,7 @@ export class CredentialInstaller {
       const isGone = (): boolean => !this.#records().has(name) && !this.#ofKeptUnits().has(name);
       if (await this.#isKept(record ?? { name, modRevision: 0 }, this.#ofKeptUnits())) continue;
       if (record === null) await this.#values.remove(name, isGone);
-      else if (!(await this.#update(need, record, required))) isCurrent = false;
+      else if (!(await this.#update(record, required))) isCurrent = false;
     }
     // Separate reads form a consistent snapshot only if a second round gives the same records.
     if (!isCurrent || (needs.length > 1 && !isDeepStrictEqual(records, await read()))) return 0;
@@ -159,11 +158,7 @@ export class CredentialInstaller {
   }
 
   /** Updates the local value. Returns false if that fails but the old one is good enough. */
-  async #update(
-    need: RequestedCredential,
-    record: Credential,
-    required: Revision,
-  ): Promise<boolean> {
+  async #update(record: Credential, required: Revision): Promise<boolean> {
     try {
       await this.#values.update(record);
       return true;
@@ -171,14 +166,7 @@ export class CredentialInstaller {
       const installed = await this.#values.installed(record.name);
       const isNewEnough =
         installed !== null && installed >= Math.min(record.restartRevision, required);
-      // Older servers refuse to send a value for `ImportCredential=`. The unit then starts without
-      // it.
-      const startsAsBefore =
-        need.isImported &&
-        !need.isSecret &&
-        record.predatesImports &&
-        !(err instanceof StoreUnavailableError);
-      if (!isNewEnough && !startsAsBefore) throw err;
+      if (!isNewEnough) throw err;
       const details = { err, credential: record.name };
       this.#options.log.warn(details, 'a unit starts with the value that this machine has');
       return false;

@@ -10,7 +10,7 @@ import type {
   StoreConnectivity,
   Unsubscribe,
 } from '@muster/core';
-import { Listeners, StoreUnavailableError, lastOption, parseUnitFile } from '@muster/core';
+import { Listeners, StoreUnavailableError } from '@muster/core';
 import { planUnitTask } from '../decide/plan.ts';
 import type { MachineFacts, UnitInput, UnitTask } from '../decide/unit-task.ts';
 
@@ -178,16 +178,8 @@ export class OfflineStart {
   }
 }
 
-/**
- * Returns the assignments that may be started. It also reads `OnPartition=` from the unit files,
- * because an old version of the leader does not copy it to the assignment.
- */
 function startable({ assignments, files }: CachedAssignments): Assignment[] {
-  const kept = new Set<string>();
-  for (const [hash, text] of files) {
-    if (lastOption(parseUnitFile(text), 'X-Fleet', 'OnPartition') !== 'stop') kept.add(hash);
-  }
-  return assignments.filter((a) => mayStartOffline(a) && kept.has(a.hash));
+  return assignments.filter((each) => mayStartOffline(each) && files.has(each.hash));
 }
 
 /** After a longer gap between two checks, the process was stopped or the machine suspended. */

@@ -110,17 +110,6 @@ describe.each([container(), '[Service]\nExecStart=/bin/sleep infinity\nImportCre
   },
 );
 
-test('a service starts without an imported value that older servers refuse to hand out', async () => {
-  await setAsOlderVersion();
-  machine.registry.units.credentials.read = () => Promise.reject(new Error('no unit names db'));
-  await cluster.write(
-    'a.service',
-    '[Service]\nExecStart=/bin/sleep infinity\nImportCredential=db\n',
-  );
-  await pass(60_000);
-  expect(jobs).toEqual(['start without']);
-});
-
 async function setAsOlderVersion(): Promise<void> {
   cluster.store.put('/muster.credentials/db', btoa('one'));
   cluster.store.put('/muster/credential/db', JSON.stringify({ size: 3, origin: { by: 'test' } }));
