@@ -49,7 +49,6 @@ export class CredentialNotSetError extends MusterError {
   readonly code = 'credential-not-set' as const;
   readonly credential: string;
 
-  /** The message has to begin with `NAME is not set: `, which older leaders look for. */
   constructor(
     credential: string,
     message = `${credential} is not set: musterctl secret set ${credential}`,

@@ -233,12 +233,7 @@ const lacksDb = { code: 'credential-not-set', credential: 'db' };
 
 test.each([
   ['with a code', { problem: 'any words', problemDetails: lacksDb }, lacksDb],
-  ['of an older agent', { problem: notSet }, lacksDb],
-  [
-    'of an older agent, about another unit',
-    { problem: `it needs a.service: ${notSet}` },
-    undefined,
-  ],
+  ['without a code', { problem: notSet }, undefined],
   ['with a later code', { problem: notSet, problemDetails: { code: 'later' } }, undefined],
 ])('a problem %s is read', (_, fields, details) => {
   const value = JSON.stringify({

@@ -102,18 +102,15 @@ export function encodeUnitState(s: StateReport): string {
   } satisfies Record<Exclude<keyof StateReport, 'unit'>, unknown>);
 }
 
-/**
- * Reads the code of a unit's problem. Older agents report only a message, so this is the one place
- * where muster parses one. A code that only a newer version knows is omitted.
- */
+/** Reads the code of a unit's problem. A code that only a newer version knows is omitted. */
 function readProblemDetails(f: JsonFields): UnitState['problemDetails'] {
-  const problem = f.textOrNull('problem');
-  if (problem === null) return undefined;
+  if (f.textOrNull('problem') === null) return undefined;
   const details = f.optionalObject('problemDetails');
-  const code = details?.text('code') ?? 'credential-not-set';
+  if (details == null) return undefined;
+  const code = details.text('code');
   if (code === 'files-unavailable' || code === 'files-no-space' || code === 'files-replaced')
     return { code };
-  if (code !== 'credential-not-set') return undefined;
-  const credential = details?.text('credential') ?? /^(\S+) is not set: /.exec(problem)?.[1];
-  return credential === undefined ? undefined : { code, credential };
+  return code === 'credential-not-set'
+    ? { code, credential: details.text('credential') }
+    : undefined;
 }
