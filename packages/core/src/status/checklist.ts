@@ -72,17 +72,12 @@ function missingCertificates(snapshot: ClusterSnapshot, now: number): MissingIte
   return { title: 'a trusted certificate', remedy: `${setup} --certificates letsencrypt` };
 }
 
-function openEtcdPort({ firewall, machines, restore }: ClusterSnapshot): MissingItem | null {
-  if (firewall?.isOn !== true || (restore !== null && restore.hold !== 'over')) return null;
-  const title = "closing etcd's port 7451";
-  if (firewall.closesEtcd !== true) {
-    const remedy =
-      'adding hosts then needs the new musterctl, and outside clients of etcd need firewall-allow=. To close it: musterctl cluster set firewall-etcd=closed';
-    return { title, remedy };
-  }
-  if (![...machines.values()].some(({ closesEtcd }) => closesEtcd === false)) return null;
-  const remedy = `it stays open for a machine with an older muster, even one that is down. To upgrade it: ${setup}`;
-  return { title, remedy };
+function openEtcdPort({ firewall, restore }: ClusterSnapshot): MissingItem | null {
+  if (firewall?.isOn !== true || firewall.closesEtcd === true) return null;
+  if (restore !== null && restore.hold !== 'over') return null;
+  const remedy =
+    'outside clients of etcd then need firewall-allow=. To close it: musterctl cluster set firewall-etcd=closed';
+  return { title: "closing etcd's port 7451", remedy };
 }
 
 function missingEncryption({ encryption, machines }: ClusterSnapshot): MissingItem | null {

@@ -84,7 +84,7 @@ export const findUnwritableDisks: ProblemFinder = ({ snapshot }) =>
 
 /** Returns why a machine cannot follow `cluster set firewall=`, or null if nothing is known. */
 export function whyFirewallIsOpen({ addresses, firewallProblem }: Machine): string | null {
-  const unable = 'its musterd is too old, or has not been set up by init or join';
+  const unable = 'its musterd has not been set up by init or join';
   return addresses === undefined ? unable : (firewallProblem ?? null);
 }
 
@@ -97,8 +97,7 @@ export const findFailingFirewalls: ProblemFinder = ({ snapshot: { machines, fire
       title: `The firewall of ${machine.id} does not work`,
       impact: 'Its units may be open to anyone, or closed to new machines.',
       why,
-      remedy:
-        'Check that the machine has nftables and a current muster, and read the log there: journalctl -u musterd',
+      remedy: 'Check that the machine has nftables, and read the log there: journalctl -u musterd',
       machines: [machine.id],
     };
   });

@@ -23,9 +23,6 @@ export function mergeTimerHistory(
   const states = [...(snapshot.states.get(name)?.values() ?? [])].filter(
     ({ machine, kept }) => kept !== undefined || copies?.get(machine)?.incarnation === incarnation,
   );
-  // An older musterd reports no triggers, and a stale stamp would make the last one repeat.
-  if (states.some(({ timer, machine }) => !timer && copies?.get(machine)?.role === 'holder'))
-    return null;
   const before = known?.incarnation === incarnation ? known : undefined;
   const limit = now + maxTimerSkewMs;
   const latest = (field: 'stamp' | 'last'): number | undefined => {

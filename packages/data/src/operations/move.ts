@@ -205,7 +205,8 @@ export class DataMove extends DataProcedure<DataMoveStep> {
     const { host } = this;
     const { unit, to, paths, original, wayBack } = this.state;
     if (wayBack === 'done') return;
-    if (original === undefined) throw new CommandFailedError('a musterd is too old to go back');
+    if (original === undefined)
+      throw new CommandFailedError('the move has no record of its old data');
 
     await host.cluster.awaitMove(unit, 0);
     if (await this.#hasArrived()) {

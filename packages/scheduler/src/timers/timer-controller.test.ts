@@ -129,14 +129,6 @@ test('neither an older stamp, a wrong clock nor a reset changes the record', asy
   expect(stored()).toMatchObject(fired(5, 'timeout'));
 });
 
-test('the record ends while an older musterd has the timer', async () => {
-  const { cluster, pass, report, stored } = scene();
-  await report(fired(5));
-  cluster.state(name, 'm1', 'active');
-  await pass();
-  expect(stored()).toBeUndefined();
-});
-
 test('the copies of a global timer share no stamp', async () => {
   const { report, stored } = scene(`${file}[X-Fleet]\nGlobal=true\n`);
   expect((await report(fired(5))).onSecond).not.toHaveProperty('stamp');
