@@ -36,8 +36,8 @@ export interface UnitRouting {
   readonly proxy?: { readonly certificates: string };
   /** Set for a proxy with `TrustedProxies=`. */
   readonly trustedProxies?: TrustedProxies;
-  /** The first of `Route=`, `Proxy=` and `Ports=auto` in the file. Older versions know none. */
-  readonly routingOption?: string;
+  /** Set for a unit with `Route=`, `Proxy=` or `Ports=auto`. */
+  readonly hasRouting?: true;
 }
 
 const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
@@ -69,10 +69,10 @@ export function readRouting(
   const errors = typeof limit === 'number' && { errorLimitPercent: limit };
   const expected = alert === false && { expectsRouteErrors: true as const };
   if (routes !== null)
-    return { routing: { routes, ...errors, ...expected, routingOption: 'Route=' }, ...findings };
+    return { routing: { routes, ...errors, ...expected, hasRouting: true }, ...findings };
   if (typeof proxy === 'object')
-    return { routing: { proxy, ...trust, routingOption: 'Proxy=' }, ...findings };
-  return { routing: isAuto ? { routingOption: 'Ports=auto' } : {}, ...findings };
+    return { routing: { proxy, ...trust, hasRouting: true }, ...findings };
+  return { routing: isAuto ? { hasRouting: true } : {}, ...findings };
 }
 
 /** Returns the value of `Check=` that a route implies. */

@@ -91,7 +91,7 @@ export function encodeUnit(
   const { hash: fileHash, desiredState, restarts, perMachine, rolling, project, origin } = set;
   // Only services can have `Once=` and `Files=`, so any service name will do for parsing them.
   const { isOnce, bundles } = unitFactsOf('job.service', set.file);
-  const hasRouting = unitFactsOf(name, set.file).routing.routingOption !== undefined;
+  const hasRouting = unitFactsOf(name, set.file).routing.hasRouting === true;
   const hasTrees = bundles.length > 0;
   return JSON.stringify({
     hash: fileHash,

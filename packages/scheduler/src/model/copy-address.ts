@@ -54,7 +54,7 @@ function runningOffer(
   const isExact = [assigned, stored].some(
     (offer) => offer !== undefined && (offer.routes !== undefined || needsPort(offer)),
   );
-  if (!isExact && facts.routing.routingOption === undefined) return assigned;
+  if (!isExact && !facts.routing.hasRouting) return assigned;
   if (!snapshot.files.has(hash)) return stored;
   const { resources, routes } = facts.requirements;
   const ports = reachablePorts(unit, resources);
