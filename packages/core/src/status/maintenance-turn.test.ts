@@ -66,10 +66,8 @@ test('one server gets the turn, and a learner that is down holds nobody up', () 
 test.each<[string, Traits, object]>([
   ['the etcd of m3 does not answer', { answers: false }, {}],
   ['the musterd of m3 does not report', { reports: false }, {}],
-  ['the musterd of m3 has to be upgraded', { isLearner: true }, { machines: onM3({}) }],
-  ['the musterd of m3 has to be upgraded', { isLearner: true }, { leader: { machine: 'm3' } }],
   ['m3 is being rebooted', {}, { maintenance: onM3({ task: { state: 'rebooting' } }) }],
-  ['m3 is being rebooted', {}, { machines: onM3({ recordVersion: 9, isShuttingDown: true }) }],
+  ['m3 is being rebooted', {}, { machines: onM3({ isShuttingDown: true }) }],
   ['a restore waits', {}, { restore: { hold: 'held' } }],
 ])('no turn is given, even on request, while %s', (why, third, records) => {
   expect(said(factsOf([restart, {}, third], records), true)).toContain(`blocked m1: ${why}`);
@@ -84,12 +82,11 @@ test('a server that leaves holds the others up, and loses its own turn only when
   expect(said(factsOf([restart], { serverTurn: turn }))).toBe('end m2');
 });
 
-test('a silent server keeps its turn, but one with an older musterd does not', () => {
+test('a silent server keeps its turn', () => {
   const records = { serverTurn: { ...turn, machine: 'm3' } };
   expect(said(factsOf([restart, {}, { answers: false }], records))).toBe('busy m3');
   const silent = factsOf([restart, {}, { answers: false, reports: false }], records);
   expect(said(silent, true)).toMatch(/^blocked m3: m3 has the turn, .* start musterd there/);
-  expect(said(factsOf([restart, {}, {}], { ...records, machines: onM3({}) }))).toBe('end m3');
 });
 
 test('a turn whose musterd is stopped is a cause, because it holds up reboots', () => {

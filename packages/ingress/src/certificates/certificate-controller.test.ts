@@ -189,16 +189,14 @@ test('a slow order delays the next host by less than a minute, and is not begun 
   expect([cluster.stored(host)?.source, cluster.asked.length]).toEqual([directory, 2]);
 });
 
-test.each([
-  ['the CA needs more than 180 s for the order', 1],
-  ['the CA has answered with status 429', 0],
-])('a pause that 0.6.0 stored after "%s" is followed by %d orders', async (problem, orders) => {
+test('a stored pause for a rate limit is kept', async () => {
+  const problem = 'the CA has answered with status 429';
   const nextAt = cluster.clock.now() + dayMs;
   const order = { nextAt, attempts: 1, source: directory, isLimited: true, problem };
   const record = { project: null, paths: [{ path: '/', isPlain: false }], order };
   cluster.store.put(`/muster/route/${host}`, JSON.stringify(record));
   await cluster.later();
-  expect(cluster.asked).toHaveLength(orders);
+  expect(cluster.asked).toHaveLength(0);
 });
 
 test('a challenge path that begins to work is tried at once, also by the next leader', async () => {

@@ -47,8 +47,7 @@ function plan(
     credentials: new Map(credentials.map((each) => [each.name, each])),
     acme: { directory, thumbprint: 't', modRevision: 1 },
     proxies: new Map(answering.map((machine) => [machine, { ...report, machine }])),
-    machines: new Map(['m1', 'm2'].map((id) => [id, { id, recordVersion: 23 } as Machine])),
-    leader: null,
+    machines: new Map(['m1', 'm2'].map((id) => [id, { id } as Machine])),
     corrupt: [],
     ...more,
   };
@@ -141,17 +140,10 @@ describe('a temporary certificate', () => {
     expect([hosts.length > 0, orders]).toEqual([isIssued, [route(a)]]);
   });
 
-  test.each<[string, Partial<ClusterSnapshot>]>([
-    ['a machine is too old', { machines: new Map([['m1', { recordVersion: 22 } as Machine]]) }],
-    [
-      'a certificate is unreadable',
-      {
-        corrupt: [
-          { key: '/muster/credential/route-tls.x', problem: 'not JSON' },
-        ] as ClusterSnapshot['corrupt'],
-      },
-    ],
-  ])('is not issued while %s', (_, more) => {
-    expect(plan([route(a)], [], undefined, more).temporary).toEqual([]);
+  test('is not issued while a certificate is unreadable', () => {
+    const corrupt = [
+      { key: '/muster/credential/route-tls.x', problem: 'not JSON' },
+    ] as ClusterSnapshot['corrupt'];
+    expect(plan([route(a)], [], undefined, { corrupt }).temporary).toEqual([]);
   });
 });

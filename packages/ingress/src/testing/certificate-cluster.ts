@@ -151,7 +151,7 @@ function withIngressMachine(snapshot: ClusterSnapshot): ClusterSnapshot {
   const copy = { machine: 'entry', role: 'holder', desiredState: 'launched' } as Assignment;
   return {
     ...snapshot,
-    machines: new Map([['entry', { id: 'entry', recordVersion: 23 } as Machine]]),
+    machines: new Map([['entry', { id: 'entry' } as Machine]]),
     assignments: new Map([['proxy.service', new Map([['entry', copy]])]]),
   };
 }

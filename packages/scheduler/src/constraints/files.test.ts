@@ -50,12 +50,11 @@ test.each([
 });
 
 test('explain says why no machine takes the unit', () => {
-  const { cluster, where, reasons } = scene({ ...mixed, m2: { recordVersion: 7 } });
+  const { cluster, where, reasons } = scene({ m1: mixed.m1, m3: mixed.m3 });
   cluster.file('a.service', textWith(['/a:arch=arm64']));
   expect(where()).toEqual([]);
   expect(reasons()).toEqual([
     'the unit has no complete Files= for x86-64, only for arm64',
-    'its musterd is too old for Files=',
     'its architecture is not known',
   ]);
 });
@@ -65,8 +64,6 @@ test.each(['', 'Global=true'])('only a known architecture evicts a unit with "%s
   cluster.file('a.service', textWith(['/a:arch=arm64'], fleet));
   expect(where()).toEqual(['m2']);
   expect(cluster.assignments.get('a.service')?.get('m2')?.hasTrees).toBe(true);
-  install('m2', { recordVersion: 7 });
-  expect(where()).toEqual(['m2']);
   install('m2', {});
   expect(where()).toEqual(['m2']);
   install('m1', { architecture: 'arm64' });

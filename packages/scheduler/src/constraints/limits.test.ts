@@ -1,4 +1,3 @@
-import { recordVersion } from '@muster/core';
 import type { Machine } from '@muster/core';
 import { createExplainer } from '../explain/explainer.ts';
 import { MovingCluster } from '../testing/moving-cluster.ts';
@@ -77,31 +76,25 @@ test('a unit cannot widen the machines of its project, and follows when they cha
   expect(places()).toEqual(['m1']);
 });
 
-test.each([{ recordVersion: 11 }, { cannotConfine: true }] as const)(
-  'a machine with %j gets no confined unit, but keeps one',
-  (facts) => {
-    change('m1', facts);
-    cluster.machine('m2').file(unit, marked);
-    expect(places()).toEqual(['m2']);
-    expect(onFirst()).toMatchObject({ reason: expect.stringContaining('too old for sandboxed') });
-    change('m2', facts);
-    expect(places()).toEqual(['m2']);
-  },
-);
+test('a machine that cannot confine gets no confined unit, but keeps one', () => {
+  change('m1', { cannotConfine: true });
+  cluster.machine('m2').file(unit, marked);
+  expect(places()).toEqual(['m2']);
+  expect(onFirst()).toMatchObject({ reason: expect.stringContaining('too old for sandboxed') });
+  change('m2', { cannotConfine: true });
+  expect(places()).toEqual(['m2']);
+});
 
-test.each([
-  [{ recordVersion: 14 }, 'its musterd is too old: upgrade it'],
-  [{ isolationProblem: 'nft is missing' }, 'nft is missing'],
-])('a machine with %j runs the units of a project only while it is open', (facts, why) => {
-  change('m1', { recordVersion, ...facts });
+test('a machine that cannot isolate runs the units of a project only while it is open', () => {
+  change('m1', { isolationProblem: 'nft is missing' });
   cluster.file(unit, marked);
   expect(places()).toEqual(['m1']);
   const open = cluster.limits.get('shop');
   if (open !== undefined) cluster.limits.set('shop', { ...open, connect: [] });
   expect(places()).toEqual([]);
   expect(onFirst()).toMatchObject({
-    reason: `it cannot enforce --connect of shop, because ${why}`,
+    reason: 'it cannot enforce --connect of shop, because nft is missing',
   });
-  change('m2', { recordVersion });
+  change('m2', {});
   expect(places()).toEqual(['m2']);
 });

@@ -63,16 +63,14 @@ test('the three largest disks are picked, and stay when a larger one joins', asy
   expect(etcd.writes).toBe(1);
 });
 
-test.each<Partial<Machine>>([
-  { recordVersion: 7 },
-  { apiUrl: null },
-  { isRetiring: true },
-  { awaySince: 1 },
-])('a machine with %j is not picked', async (facts) => {
-  const { join, after } = scene([1]);
-  join(2, facts);
-  expect(await after()).toBe('m1');
-});
+test.each<Partial<Machine>>([{ apiUrl: null }, { isRetiring: true }, { awaySince: 1 }])(
+  'a machine with %j is not picked',
+  async (facts) => {
+    const { join, after } = scene([1]);
+    join(2, facts);
+    expect(await after()).toBe('m1');
+  },
+);
 
 test('only a machine that is alone needs no TCP address', async () => {
   const { cluster, join, after } = scene([]);

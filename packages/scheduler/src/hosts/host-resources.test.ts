@@ -117,7 +117,7 @@ test('a machine that has become too small keeps its units and gets no new ones',
   expect(cluster.where()['c.service']).toEqual(['m2']);
 });
 
-test('the disk of a machine with an older musterd is not known, and not limited', () => {
+test('a disk whose size is not known is not limited', () => {
   const cluster = new Cluster().machine('m1').capacity('m1', { cpus: 1, memoryBytes: G });
   cluster.unit('a.service', 'DiskReservation=900T').unit('b.service', 'MemoryReservation=100%');
   cluster.applyPlan();

@@ -36,7 +36,6 @@ const rebootBlocker = (c: RoutedCluster) =>
 test.each<[Partial<Machine>, string]>([
   [{ haproxy: undefined }, 'has no HAProxy: install'],
   [{ haproxy: '2.4.22' }, 'has HAProxy 2.4.22: install 2.6'],
-  [{ recordVersion: 9 }, 'too old for Proxy='],
 ])('a machine with %j gets no proxy, but keeps one that runs', (facts, reason) => {
   const c = new RoutedCluster(2).report('m1', facts).report('m2', { haproxy: '3.0.11' });
   c.run([proxy], checked('v1', entry)).report('m2', facts).finish();

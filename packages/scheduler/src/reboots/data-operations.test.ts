@@ -34,7 +34,7 @@ test.each<[string, Partial<DataOperation>, string, boolean, string]>([
   const scene = new Scene().task('waiting', isForced ? { isForced } : {});
   const snapshot = {
     ...scene.cluster.snapshot(),
-    leader: { machine: leader, apiUrl: null, createRevision: 1, recordVersion: 21 },
+    leader: { machine: leader, apiUrl: null, createRevision: 1 },
     dataOperations: new Map([[move.unit, { ...move, ...changes }]]),
   };
   const [decision] = decideReboots({

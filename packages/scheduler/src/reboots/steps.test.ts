@@ -40,7 +40,6 @@ describe.each<Case>([
     'more than half',
     () => s.task('checking', { group: 'other' }, 'm2').cluster.drain('m3').drain('m4'),
   ],
-  ['the musterd of m2 is too old', () => s.machine({ recordVersion: 2 }, 'm2')],
   [
     'the record /muster/maintenance/m2',
     () => s.cluster.corrupt.push({ key: '/muster/maintenance/m2', problem: '' }),

@@ -145,9 +145,7 @@ export class MovingCluster {
   /** Whether the unit has to be restarted, because its file or its counter has changed. */
   #hasChanged({ unit, machine, hash, restarts, credentialRevision = 0 }: Assignment): boolean {
     const key = `${unit} ${machine}`;
-    const { files, machines } = this.cluster;
-    const comparesFiles = (machines.get(machine)?.recordVersion ?? 0) >= 2;
-    const content = comparesFiles ? runtimeOptionsHash(parseUnitFile(files.get(hash) ?? '')) : hash;
+    const content = runtimeOptionsHash(parseUnitFile(this.cluster.files.get(hash) ?? ''));
     const [before, now] = [this.#contents.get(key), `${content} ${restarts} ${credentialRevision}`];
     this.#contents.set(key, now);
     return before !== undefined && before !== now;

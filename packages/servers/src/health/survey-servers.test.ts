@@ -56,7 +56,7 @@ beforeEach(async () => {
   };
 });
 
-test('servers are joined with their members and reports; an older musterd has no report', async () => {
+test('servers are joined with their members and reports, and one may have no report', async () => {
   expect(await rows()).toEqual(['m1 true own', 'm2 true stored', 'm3 true undefined']);
   expect((await surveyManagedServers(sources)).servers[2]).toEqual(
     seenServer(3, {}, { health: null }),

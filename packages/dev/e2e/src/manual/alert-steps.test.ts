@@ -169,10 +169,6 @@ const problemCases: Readonly<Record<string, Change>> = {
   'server-down': server({}, false),
   'server-address': server({ lacksAddress: true }),
   'no-leader': stored({ leader: null }),
-  'limits-ignored': all(
-    record('limits', 'shop', {}),
-    stored({ leader: { machine: m, recordVersion: 1 } }),
-  ),
   'restore-held': restored('held'),
   'brake-on': stored({ brake: { isOn: true, reason: 'many are lost', at: 0 } }),
   'records-corrupt': stored({ corrupt: [{ key: '/muster/x', problem: 'no JSON' }] }),

@@ -2,7 +2,7 @@ import { findClusterProblems } from '@muster/control/problems/find-problems';
 import { undoFailedRevisions } from '@muster/control/projects/atomic-undo';
 import { renderProjects, renderRevisions } from '@muster/control/projects/render-projects';
 import { recordProjectSource, removeProjectSource } from '@muster/control/projects/write-source';
-import { describeFollowedSource, isCommitUndone, recordVersion } from '@muster/core';
+import { describeFollowedSource, isCommitUndone } from '@muster/core';
 import type { ProjectSourceRequest } from '@muster/protocol';
 import { createExplainer } from '@muster/scheduler';
 import { nextSyncNotes } from '../../../../musterctl/deploy/src/projects/follow-notes.ts';
@@ -34,12 +34,11 @@ const syncUnits = (name: string): Units => [
   },
 ];
 
-async function start(version = recordVersion): Promise<void> {
+async function start(): Promise<void> {
   cluster = new ProjectCluster(2);
   const { clock } = cluster;
   for (const machine of cluster.machines) {
     machine.overrides = {
-      facts: { recordVersion: version },
       scheduler: {
         whileLeading: ({ view }, signal) =>
           undoFailedRevisions(
@@ -115,11 +114,10 @@ async function note(kind: ChangeByHand['kind'], destroyed: string[] = []): Promi
 }
 
 test.each([
-  ['beside an older musterd', 22, {}],
-  ['for a unit without a timer', recordVersion, { unit: 'web.service' }],
-  ["for a deployer who names another project's unit", recordVersion, { isDeployer: true }],
-])('nothing is recorded %s', async (_, version, options) => {
-  await start(version);
+  ['for a unit without a timer', { unit: 'web.service' }],
+  ["for a deployer who names another project's unit", { isDeployer: true }],
+])('nothing is recorded %s', async (_, options) => {
+  await start();
   await applyCommit('a', [service('web')]);
   await report('a', options);
   expect(await shown()).toBeUndefined();

@@ -85,7 +85,7 @@ test.each(['8080', 'auto'])(
   },
 );
 
-test('a routed instance is stored so that an older leader cannot read it', async () => {
+test('a routed instance is stored with the suffix -routes', async () => {
   await cluster.apply({ units: template('site', 1, 'v1', routed('%i.test')) });
   const stored = cluster.store.backup().keys.find(({ key }) => key.includes('/unit/site@1'));
   expect(stored?.value).toContain('"launched-routes"');
