@@ -32,7 +32,7 @@ const meanings: Readonly<Record<ConfigKey, string>> = {
   'machine.ttl':
     "The duration of the machine's lease. After this long without a renewal, the machine is unreachable and its units start elsewhere.",
   'agent.enabled':
-    "Whether this machine runs units. With `false`, its units move away, a unit that no other machine can take becomes pending, and global units stop here. If the leader's version does not know this setting, musterd stops the units itself after 30 s. A reload is enough to turn the agent off; only turning it on needs a restart.",
+    'Whether this machine runs units. With `false`, its units move away, a unit that no other machine can take becomes pending, and global units stop here. A reload is enough to turn the agent off; only turning it on needs a restart.',
   'agent.poll': 'How often the agent checks its units.',
   'agent.away': 'How long this machine keeps its units after musterd was stopped on purpose.',
   'agent.offline':

@@ -87,7 +87,7 @@ function assembleAgent(
   const environment = new MachineEnvUpdater(config, { ...shared, machine });
   const checkpoints = openCheckpointStore(config, machine.bootId, log);
   const openView = () => registry.units.cluster();
-  const retirement = new DisabledAgentEvictor({ ...shared, openView, systemd, checkpoints });
+  const retirement = new DisabledAgentEvictor({ ...shared, systemd, checkpoints });
   const local = { manager: config.agent.manager, env, directory: config.runtime };
   const address = (): string | null => running.machine.address;
   const prober = new UnitHealthProber({ ...local, address, clock, log });
