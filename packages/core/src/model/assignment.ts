@@ -35,8 +35,7 @@ export interface Assignment {
   readonly credentialRevision?: Revision;
   /**
    * The invocation id of a run that is unhealthy or whose files were replaced. The agent restarts
-   * the unit if that run is still the current one. The field stays until the copy is up again, and
-   * older agents ignore it.
+   * the unit if that run is still the current one. The field stays until the copy is up again.
    */
   readonly restartOf?: string;
   /** The create revision of `unit/<name>`. */
@@ -46,15 +45,13 @@ export interface Assignment {
   readonly onPartition?: Exclude<OnPartition, 'keep'>;
   /**
    * The unit has to end on this machine before another one may start it. The agent stops it, even
-   * if a timer or a person started it. `desiredState` is `loaded` then, for agents that do not know
-   * this field.
+   * if a timer or a person started it. `desiredState` is `loaded` then.
    */
   readonly isLeaving?: true;
   /**
    * The unit is paused because a move or reboot waits until no job runs here. A paused timer, path
    * unit or socket has the `desiredState` `loaded`, and the state of a paused job is reported
-   * again. The agent stops only the trigger, whereas an older agent also stops units that depend on
-   * it.
+   * again. The agent stops only the trigger, and not the units that depend on it.
    */
   readonly isPaused?: true;
   /**
@@ -71,7 +68,7 @@ export interface Assignment {
   readonly stamp?: number;
   /** The backup that covers the unit. The agent does not start it without these data. */
   readonly backup?: BackupGroup;
-  /** The unit names bundles, so the record is encoded in a way that an older musterd skips. */
+  /** The unit names bundles. It is stored as the suffix `-files` of the desired state. */
   readonly hasTrees?: true;
   /** A human-readable explanation of why the unit is on this machine. */
   readonly reason: string;

@@ -1,6 +1,6 @@
 import type { Origin, Revision } from './unit.ts';
 
-/** Stored under `firewall`, and not in `policy`, because an older server drops unknown fields. */
+/** Stored under `firewall`. */
 export interface FirewallSettings {
   /** Absent until somebody chooses. The firewall is then off, and public addresses get a warning. */
   readonly isOn?: boolean | undefined;

@@ -29,7 +29,7 @@ interface Cordon {
   readonly origin: Origin;
   /** The reason that the operator gave for the cordon, if any. */
   readonly reason?: string;
-  /** A drain or reboot has emptied the machine. An older musterd drops this. */
+  /** A drain or reboot has emptied the machine. */
   readonly isDrained?: true;
 }
 

@@ -13,7 +13,7 @@ export type PackageVersions = Readonly<Record<string, string>>;
 
 export interface PackageChange {
   readonly name: string;
-  /** The source package, if it has another name. An older musterd never reports it. */
+  /** The source package, if it has another name. */
   readonly source?: string;
   /** Absent for a new dependency. */
   readonly from?: string;
@@ -230,8 +230,7 @@ export interface Canary {
 
 /**
  * The installation of packages in an update group, stored under `packages/<group>`. The API writes
- * the settings and an operator's decisions, and the leader the progress. It is apart from
- * `UpdateGroup` and `Maintenance`, because an older server drops unknown fields from those.
+ * the settings and an operator's decisions, and the leader the progress.
  */
 export interface PackageUpdates {
   readonly group: string;

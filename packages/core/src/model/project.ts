@@ -103,7 +103,7 @@ export interface RevisionContent {
   readonly dropped: ReadonlyMap<string, RemovalPolicy>;
   /** The existing units that the project takes over from other owners, with their incarnations. */
   readonly adopted: ReadonlyMap<string, Revision>;
-  /** For a destroy: the runs of the project's jobs are removed too. An older leader keeps them. */
+  /** For a destroy: the runs of the project's jobs are removed too. */
   readonly forgetsRuns?: true;
 }
 
@@ -122,7 +122,7 @@ export interface ProjectRevision extends RevisionContent {
   readonly undoes?: { readonly number: number; readonly why: string };
   /** The new units that cannot be placed until units with the removal `first` are destroyed. */
   readonly needRoom: readonly string[];
-  /** The order in which old units make room. An older leader destroys them all at once. */
+  /** The order in which old units make room. Read it with `handoversOf`. */
   readonly handovers?: readonly Handover[];
   /**
    * The machine that the dry run predicted for each unit. The leader prefers it until the rollout

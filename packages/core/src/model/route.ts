@@ -146,7 +146,7 @@ export interface ProxyReport {
   readonly unreachable?: readonly UnconnectableCopy[] | undefined;
   /**
    * `unreachable` covers the copies whose `Address` has at most this mod revision. Absent if musterd
-   * has not read the addresses, or is too old to say.
+   * has not read the addresses.
    */
   readonly probedRevision?: Revision | undefined;
   /** The `routeKey` of each route on which most requests have been failing. Absent if none. */

@@ -8,7 +8,7 @@ export interface TimerJobRun {
   /** systemd's `Result`, or `running`, `dependency`, `condition` or `unknown`. */
   readonly result: string;
   readonly exit?: ProcessExit | undefined;
-  /** Absent while the run lasts, and with an older musterd. */
+  /** Absent while the run lasts, or if its duration is not known. */
   readonly tookMs?: number | undefined;
 }
 

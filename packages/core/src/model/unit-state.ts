@@ -26,10 +26,7 @@ export interface UnitState {
    *   slice that is up, because these types have no result.
    */
   readonly result: string | null;
-  /**
-   * An unmet condition has skipped the last start. `result` does not show this: it is `success`.
-   * Older agents never set it.
-   */
+  /** An unmet condition has skipped the last start. `result` does not show this: it is `success`. */
   readonly isSkipped?: true;
   /** How the process that made a service fail has ended. Absent if none did, or it is not known. */
   readonly exit?: ProcessExit;
@@ -39,16 +36,13 @@ export interface UnitState {
    * kept up to date.
    */
   readonly flapping?: number;
-  /** Only while a unit with a check is active. Older agents never set it. */
+  /** Only while a unit with a check is active. */
   readonly check?: HealthCheckState;
-  /**
-   * The last run that has crashed since muster started the unit with this file. Older agents never
-   * set it.
-   */
+  /** The last run that has crashed since muster started the unit with this file. */
   readonly crash?: Crash;
   /**
    * The copy is not up, but has been up on this machine, perhaps in an earlier boot. Set only for a
-   * service whose time limits allow a start of more than `stalledStartMs`, and not by older agents.
+   * service whose time limits allow a start of more than `stalledStartMs`.
    */
   readonly wasUp?: true;
   /** Set while the copy stops, if a proxy was still using it when the drain timeout expired. */
@@ -57,11 +51,11 @@ export interface UnitState {
   readonly port?: number;
   /** Only for a job with `Once=yes`: the progress of its latest run on this machine. */
   readonly mark?: JobRunMark;
-  /** Present for every timer unit, unless an older agent reports the state. */
+  /** Present for every timer unit. */
   readonly timer?: TimerState;
   /** Present if the copy is kept from before a restore. It may then have no assignment here. */
   readonly kept?: KeptUnitInfo;
-  /** Only while a Quadlet container is active, once podman has answered. Older agents never set it. */
+  /** Only while a Quadlet container is active, once podman has answered. */
   readonly container?: RunningContainer;
   /** The image that has to be pulled before the agent carries out the assignment. */
   readonly pulling?: string;

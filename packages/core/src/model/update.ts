@@ -8,7 +8,7 @@ export const rebootNeedValues = ['yes', 'no', 'unknown'] as const;
 export interface MachineOsStatus {
   /** The version that was booted. Absent if it is not known. */
   readonly version?: string;
-  /** The release of the kernel that runs, as `uname -r` prints it. Absent with an older musterd. */
+  /** The release of the kernel that runs, as `uname -r` prints it. A stored backup may lack it. */
   readonly kernel?: string;
   readonly rebootNeed: (typeof rebootNeedValues)[number];
   /** For `yes`, what demands the reboot, like `/run/reboot-required`. For `unknown`, the error. */
@@ -31,7 +31,7 @@ export interface MachineOsStatus {
   readonly hasApt?: true;
   /** Present while the machine's update group installs packages. */
   readonly packages?: PackageReport;
-  /** Absent if no unit runs replaced files, and with an older musterd. It never causes a reboot. */
+  /** Absent if no unit runs replaced files. It never causes a reboot. */
   readonly outdated?: OutdatedReport;
   /** The active units and programs that reboot the machine by themselves. Absent if there is none. */
   readonly otherRebooters?: readonly string[];

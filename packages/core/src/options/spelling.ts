@@ -7,7 +7,7 @@ import { asciiHost } from './route-lines.ts';
 
 /**
  * Replaces unambiguous spellings in `[X-Fleet]`, such as `Strategy=Blue-Green`, with the canonical
- * ones, which are the only ones that the parsers and older versions read. Options that are valid as
+ * ones, which are the only ones that the parsers read. Options that are valid as
  * they stand are returned unchanged, so that the hash of their file stays the same.
  */
 export function withCanonicalSpelling<T extends UnitOption>(options: readonly T[]): readonly T[] {

@@ -15,7 +15,7 @@ export interface SurveyedServer {
   readonly address: string;
   /** Null if the server has no etcd member, because enough others have one or it is still new. */
   readonly member: SurveyedEtcdMember | null;
-  /** Null if the server's musterd does not run, cannot write to etcd, or is too old to report. */
+  /** Null if the server's musterd does not run, or cannot write to etcd. */
   readonly health: ServerHealth | null;
   /** A planned reason why the server may be unresponsive. Reboots are recorded elsewhere. */
   readonly busy?: (typeof serverBusyReasons)[number];

@@ -154,7 +154,7 @@ export function describeLossContract(name: string, make: () => Promise<StoreFixt
         }),
       );
       await b.presence.register(facts('b'), options());
-      // An older musterd does not remove this record when its machine registers.
+      // A loss of a machine that is present has to end too.
       await fixture.put('loss/b', JSON.stringify({ isForgotten: true, origin, nonce: 'n' }));
       const view = await b.units.cluster();
       const seen = await until('three losses and a machine', () => {

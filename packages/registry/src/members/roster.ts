@@ -38,7 +38,7 @@ export interface Roster {
   readonly servers: readonly Server[];
   /** The current step of each machine that is leaving, by machine-id. */
   readonly departures: ReadonlyMap<string, DepartureStep>;
-  /** The servers' health reports by machine-id. An older musterd writes none. */
+  /** The servers' health reports by machine-id. */
   readonly health: ReadonlyMap<string, ServerHealth>;
   /** Which server may restart or defragment its etcd now. Absent if none may. */
   readonly turn?: EtcdMaintenanceLock | undefined;
