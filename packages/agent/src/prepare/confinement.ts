@@ -20,7 +20,7 @@ export async function checkConfinedUnit(
   return hostClash?.(readConfinedMark(text)?.project ?? '', unit, text) ?? null;
 }
 
-/** Checks a confined unit again, because an older API stores any text, with or without a mark. */
+/** Checks a confined unit again, because its text may have been stored without the API's check. */
 export function confinementCheckProvider(hostClash: ConfinedHostClashCheck | undefined): Provider {
   return {
     mayBeNeeded: (text) => readConfinedMark(text) !== null,

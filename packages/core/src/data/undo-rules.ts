@@ -73,7 +73,7 @@ export function dataStateOf(
   }
   if (phase !== 'over') return canUndo ? 'restoreFailed' : 'failed';
   if (result === 'abandoned') return canUndo ? 'restoreEnded' : 'ended';
-  // 0.6.0 has replaced the record of a restore even with an undo that a machine has refused.
+  // 0.6.0 has stored even an undo that a machine has refused, in place of the restore's record.
   if (canUndo) return isUndo ? 'restoreEnded' : 'restored';
   return wayBack === 'done' ? 'returned' : 'settled';
 }

@@ -19,7 +19,7 @@ export interface EtcdIdentityRecord {
   readonly clusterId: string;
   /** The highest revision that this machine has seen. It can be some seconds old. */
   readonly revision: Revision;
-  /** Absent if etcd does not report its raft log, or an older musterd wrote this record. */
+  /** Absent if etcd does not report its raft log, and in a record that 0.1.0 has stored. */
   readonly log?: RaftLogIdentity;
   /**
    * The revision at which this machine accepted a restored or replaced etcd, if it ever had to.
@@ -62,7 +62,7 @@ export interface SavedMachineLease {
    * belongs to this machine, and not to a clone with the same machine-id.
    */
   readonly token: string;
-  /** etcd's raft term when the lease was granted. Absent if an older musterd wrote the record. */
+  /** etcd's raft term when the lease was granted. Absent in a lease that 0.1.0 has stored. */
   readonly raftTerm?: number;
 }
 

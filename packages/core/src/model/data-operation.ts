@@ -77,7 +77,7 @@ export interface DataOperationState {
   readonly oldData: readonly string[];
   /** A restore without a dump has put its directories in place, and need not download them again. */
   readonly isInstalled?: true | undefined;
-  /** Absent if there are no old data to go back to, and in operations that were stored up to 0.5.0. */
+  /** Absent if there are no old data to go back to, and in operations stored up to 0.5.0. */
   readonly original?: OriginalData | undefined;
   /** The lines of the step `fingerprint` for the new data, from before any unit could write to them. */
   readonly fingerprints?: readonly string[] | undefined;

@@ -20,7 +20,7 @@ export interface JobRun {
   readonly machine: string;
   readonly bootId: string;
   readonly outcome: (typeof jobRunOutcomes)[number];
-  /** Only for a confined job: its `UnitEventFields.ownContent`. Older versions did not store it. */
+  /** Only for a confined job: its `UnitEventFields.ownContent`. Runs stored up to 0.2.0 lack it. */
   readonly ownContent?: string;
 }
 

@@ -42,7 +42,7 @@ export interface StoredLimits extends ProjectLimits {
   readonly origin: Origin;
   /**
    * When the project got limits, in ms since the epoch. An older directory with its bare name is not
-   * its own. 0 if it had such a directory by then, and absent if 0.3.0 has written the record.
+   * its own. 0 if it had such a directory by then, and absent if 0.3.0 has stored the record.
    */
   readonly createdAt?: number | undefined;
   readonly modRevision: Revision;

@@ -33,7 +33,7 @@ export interface OngoingAlert {
   readonly commit?: string;
   /**
    * The first few services that were down when it was sent. At its end, those that still are.
-   * It is absent if an older musterd has sent the alert.
+   * It is absent in alerts about etcd's majority, and in those that were stored up to 0.6.0.
    */
   readonly down?: readonly string[];
 }
@@ -43,7 +43,7 @@ export interface AlertEvent extends OngoingAlert {
   readonly id: string;
   readonly state: 'began' | 'ended';
   readonly why: string;
-  /** The next steps, one in each line. An end has none, nor what an older musterd has queued. */
+  /** The next steps, one in each line. An end has none, and a stored queue may lack them. */
   readonly remedy?: string;
   /**
    * The commands to run if the machine is lost for good, or after the rollback of an OS update.

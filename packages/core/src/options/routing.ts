@@ -43,7 +43,7 @@ export interface UnitRouting {
 const letsEncrypt = 'https://acme-v02.api.letsencrypt.org/directory';
 export const letsEncryptStaging = 'https://acme-staging-v02.api.letsencrypt.org/directory';
 
-/** Reads the routing options. Invalid ones are ignored, as older versions accepted them. */
+/** Reads the routing options. Invalid ones are ignored, as a stored unit may predate them. */
 export function readRouting(
   source: RouteParseContext,
   isGlobal: boolean,

@@ -29,7 +29,7 @@ export function declaredQuadletTypes({ options }: UnitFile): QuadletUnitType[] {
 
 /**
  * Returns the Quadlet type of a file, or null for an ordinary unit. A service with a Quadlet
- * section and its own `ExecStart=`, which older versions accepted, counts as ordinary.
+ * section and its own `ExecStart=`, which a stored unit may still have, counts as ordinary.
  */
 export function quadletTypeIn(file: UnitFile): QuadletUnitType | null {
   const [type] = declaredQuadletTypes(file);

@@ -69,7 +69,7 @@ export interface Restore {
   readonly machines: readonly MachineInBackup[];
   /** The operator used `--force`, so machines switch to the restored etcd even if theirs works. */
   readonly isForced: boolean;
-  /** Absent if an older version has made the restore. */
+  /** Absent in the record of a restore that was stored up to 0.2.0. */
   readonly revocations?: RestoredRevocations;
   /** The operator used `--new-keys`, so the restore has replaced the certificate authorities. */
   readonly hasNewKeys?: true;

@@ -6,7 +6,7 @@ export function manualTopic(page: string): string {
 /**
  * Returns the command that shows a page of the manual, for messages.
  * @param withPath - adds the page's file. A message of musterd needs that, because it may be read
- *   with an older musterctl, which lacks the page.
+ *   with musterctl 0.7.0, which lacks the pages that were added since.
  */
 export function manualPage(page: `docs/${string}.md`, { withPath = false } = {}): string {
   const command = `"musterctl help ${manualTopic(page)}"`;

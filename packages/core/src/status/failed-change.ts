@@ -100,9 +100,7 @@ function fileForStart(snapshot: ClusterSnapshot, unit: DesiredUnit, had: string 
   return availableLastHealthyVersion(snapshot, unit) ?? had ?? unit.hash;
 }
 
-/**
- * Like `lastHealthyVersion`, but also null if the text is gone, as when an older leader deleted it.
- */
+/** Like `lastHealthyVersion`, but also null if the text of that version is no longer stored. */
 export function availableLastHealthyVersion(
   snapshot: ClusterSnapshot,
   unit: DesiredUnit,

@@ -38,7 +38,7 @@ export function helperFile(
 
 /**
  * If musterctl carries out an operation itself, it keeps the state in the file of this helper.
- * Version 0.4.0 uses the same name and format, so each can finish what the other has begun.
+ * The name and format must stay, because any musterctl since 0.4.0 may have stored such a helper.
  */
 export function clientHelperName({ kind, unit }: Subject): string {
   const prefix = kind === 'move' ? dataMoveHelperPrefix : dataRestoreHelperPrefix;

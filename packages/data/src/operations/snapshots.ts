@@ -18,7 +18,7 @@ export interface DataSnapshot {
   readonly paths: readonly string[];
   /** The id of the cluster's latest restore at that time. */
   readonly restore?: string | undefined;
-  /** Version 0.4.0 has taken it, which did not record the restore. */
+  /** Version 0.4.0 has stored it, without a tag for the restore. */
   readonly isRestoreUnknown?: boolean;
   /** The unit had started empty while the storage could not say whether it has snapshots. */
   readonly isUnchecked: boolean;

@@ -41,7 +41,7 @@ use_unit_repository() {
   export RESTIC_PROGRESS_FPS=0.1
   export HOME=${HOME-/root}
   use_sftp_key "$RESTIC_CACHE_DIR"
-  # Version 0.4.0 has put the repositories of "sftp:HOST:" below the root, if it could write there.
+  # Version 0.4.0 has stored the repositories of "sftp:HOST:" below the root, where that was writable.
   if [[ $location == sftp:* && $RESTIC_REPOSITORY != "$earlier" ]]; then
     if reason=$(contact -r "$earlier" --no-lock cat config); then
       RESTIC_REPOSITORY=$earlier

@@ -244,7 +244,7 @@ step_sync() {
 
 # Takes units.
 step_release() {
-  # A restore that version 0.4.0 has left comes here without the step "sync".
+  # An unfinished restore that version 0.4.0 has stored comes here without the step "sync".
   sync
   remove_guards "$@"
 }

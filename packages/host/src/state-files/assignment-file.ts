@@ -33,8 +33,8 @@ interface AssignmentFileOptions {
 }
 
 /**
- * The versions of the file format. Files with another version are ignored. So a musterd that does
- * not know `Once=` or `Files=` starts nothing from a file that has such a unit.
+ * The stored versions of the file format, which say whether a unit has `Once=` or `Files=`. Files
+ * with another version are ignored.
  */
 const formats = { plain: 1, withOnce: 2, withBundles: 3 };
 

@@ -62,7 +62,7 @@ const parseKnown = (f: JsonFields): EtcdIdentityRecord => ({
     id: r.text('id'),
     firstRevision: r.count('firstRevision'),
   })),
-  // Up to version 0.1 the record has no `log`.
+  // A record that 0.1.0 has stored has no `log`.
   ...f.optionalPart('log', (log) => ({
     etcdCluster: log.matching('etcdCluster', /./s, 'an id'),
     surplus: log.count('surplus', -Infinity),

@@ -144,7 +144,7 @@ const codec = namedCodec<PackageUpdates, 'group'>('group', {
 
 export const parsePackageUpdates = codec.parse;
 
-/** `rollback=packages` is stored without `rollback`, for which 0.5.0 would add a boot entry. */
+/** `rollback=packages` is stored as `leavesBootLoader` alone, and the parser adds `rollback`. */
 export function encodePackageUpdates(
   updates: Omit<PackageUpdates, 'group' | 'modRevision'> & Partial<PackageUpdates>,
   nonce: string,

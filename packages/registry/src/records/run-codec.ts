@@ -20,13 +20,13 @@ export const { encode: encodeRuns, parse: parseRuns } = namedCodec<JobRuns, 'uni
 });
 
 /**
- * Is appended to the stored desired state of units and assignments with `Once=yes`. An older
- * musterd then cannot parse the record, and leaves the job alone instead of running it again.
+ * Is appended to the stored desired state of units and assignments with `Once=yes`. Only this
+ * suffix tells an agent that the job must not run again.
  */
 const onceSuffix = '-once';
-/** Likewise hides units with `Files=` from an older musterd, which would start them without. */
+/** Is stored likewise for units with `Files=`, and tells an agent that the unit has bundles. */
 const filesSuffix = '-files';
-/** Likewise hides units with routes from an older leader, which would drop routes and ports. */
+/** Is stored likewise for units with `Route=`, `Proxy=` or `Ports=auto`. Readers only skip it. */
 const routesSuffix = '-routes';
 const suffixes = ['', onceSuffix, filesSuffix, filesSuffix + onceSuffix].flatMap((rest) => [
   rest,

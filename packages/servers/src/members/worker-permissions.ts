@@ -8,8 +8,9 @@ interface Parts {
 }
 
 /**
- * Runs on the leader, and grants workers the etcd permissions that an older version omitted when
- * they joined. A machine is checked again only when its presence changes, as after another join.
+ * Runs on the leader, and grants workers the etcd permissions that their stored roles lack, because
+ * they joined with an earlier release. A machine is checked again only when its presence changes,
+ * as after another join.
  */
 export class WorkerPermissionUpdater {
   readonly #parts: Parts;

@@ -97,7 +97,7 @@ export class ManagedUnitFiles {
   }
 
   /**
-   * Repairs a file of an older musterd that left `RefuseManualStop=` in effect. Otherwise nobody
+   * Repairs a unit file that was stored with `RefuseManualStop=` still in effect. Otherwise nobody
    * could stop the unit when it is no longer assigned to this machine.
    */
   #allowManualJobs(name: string): void {
@@ -282,7 +282,7 @@ export class ManagedUnitFiles {
       return { hash, isBound: name.startsWith(execUnitNamePrefix) && isBoundCopy(path) };
     const composed = readFileSync(path).subarray(markerLine(hash).length).toString();
     const text = stripMusterLines(composed);
-    // An older musterd may have written the file without all lines that are added today.
+    // A file that an earlier release has stored may lack some of the lines that are added today.
     const isIntact =
       matchesUnitFileHash(text, hash) &&
       addMusterLines(name, text, this.#guardDirectory) === composed;

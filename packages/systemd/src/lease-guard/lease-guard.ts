@@ -58,7 +58,7 @@ export class LeaseGuard {
     const unitPath = join(unitDirectory, leaseGuardUnitName);
     mkdirSync(join(directory, 'fenced'), { recursive: true, mode: 0o755 });
     mkdirSync(join(directory, 'epoch'), { recursive: true, mode: 0o755 });
-    // If /run is too full to replace an older version's guard, that guard still needs deadlines.
+    // If /run is too full to replace the previous release's guard, that one still needs deadlines.
     this.#isInstalled ||= existsSync(unitPath);
     const isReplaced = replaceIfOther(join(directory, 'lease-guard'), leaseGuardScript);
     // The script of another version does not remove this file when it starts.

@@ -203,7 +203,7 @@ install_updates() {
 step_install() {
   local boot_id="$1"
   [ "$(cat frozen)" = "$FREEZE_ID" ] || fail 'the packages of this freeze are gone'
-  # A freeze of muster 0.4.0 has no pins of its own.
+  # A freeze that muster 0.4.0 has stored has no pins of its own.
   [ -e preferences ] || write_preferences </dev/null
   touch begun
   sync -f .

@@ -380,7 +380,7 @@ step_freeze() {
   : >excluded
   exclude_other_releases "$release"
   for skip in "$@"; do
-    # The name is that of a binary package if the plan of an older musterd had no source packages.
+    # A stored skip names a binary package if it comes from a plan without source packages.
     print_pin "src:${skip%%=*}:any ${skip%%=*}:any" "${skip#*=}" -1
   done >>excluded
   exclude_stale_grub

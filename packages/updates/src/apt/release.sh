@@ -8,7 +8,7 @@
 # - STICKY_PROGRAMS: UNIT=PATH for each program of a sticky unit.
 #
 # The directory "release" exists only if the freeze is an upgrade. It has these files:
-# - a file that is named after the id of the freeze, because an older musterd leaves the directory behind.
+# - a file that is named after the id of the freeze. A stored directory without it belongs to another freeze.
 # - codenames: FROM TO.
 # - found, new: the sources as they were at the freeze, and as the installation writes them.
 # - old: the sources for the time after an undo, if they had been changed by hand beforehand.
@@ -385,7 +385,7 @@ install_upgrade() {
   [ ! -e release/needs-undo ] || [ -e "$ROOT/.muster-undo/run" ] ||
     fail 'the old files could not be kept, so the upgrade has not begun'
   assert_upgrade_fits 0
-  # A freeze of muster 0.6.0 lacks this file, and has added at most one package.
+  # A freeze that muster 0.6.0 has stored lacks this file, and has added at most one package.
   [ -e release/additions ] || awk '$1 == "systemd-cryptsetup" { print $1 }' plan >release/additions
   with_full_upgrade assert_only_frozen
   list_removals >release/removals-now

@@ -33,7 +33,7 @@ test('a restore is recognised by the id of the cluster if etcd does not report i
   await before.access.holders();
   await before.close();
   expect(warnings).toEqual([expect.stringContaining('etcd does not report its log')]);
-  // An older musterd takes a record without this number for damaged.
+  // A record without this number counts as damaged.
   expect(knownStore.known?.log).toEqual({ etcdCluster: '1', surplus: expect.any(Number) });
 
   const after = open({ logPosition: async () => ({ etcdCluster: '2' }) });
