@@ -179,7 +179,7 @@ const workingDirectory: Rule = (value, context) => {
   ];
 };
 
-export function expandConfinedPath(path: string, { expand }: AllowListContext): string {
+function expandConfinedPath(path: string, { expand }: AllowListContext): string {
   return expand(path.replace(/^%[CLSt](?=\/)/, (top) => directorySpecifiers[top] ?? top));
 }
 
