@@ -169,6 +169,7 @@ const problemCases: Readonly<Record<string, Change>> = {
   'server-down': server({}, false),
   'server-address': server({ lacksAddress: true }),
   'no-leader': stored({ leader: null }),
+  'machine-too-old': machine({ recordVersion: 23 }),
   'restore-held': restored('held'),
   'brake-on': stored({ brake: { isOn: true, reason: 'many are lost', at: 0 } }),
   'records-corrupt': stored({ corrupt: [{ key: '/muster/x', problem: 'no JSON' }] }),
