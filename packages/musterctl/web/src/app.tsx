@@ -28,7 +28,7 @@ export function App({ live }: { live: ClusterAutoRefresher }) {
   const headline = verdict ?? (cluster && firstProblemTitle(cluster));
   useTab(
     page ? `${headline} · muster` : 'muster',
-    page ? cluster?.answers.problems?.total === 0 && oldSince === null : problem === null,
+    page ? cluster?.answers.problems.total === 0 && oldSince === null : problem === null,
   );
   const { view, name } = parseUrlHash();
   useLayoutEffect(() => {
@@ -67,7 +67,6 @@ export function App({ live }: { live: ClusterAutoRefresher }) {
 
 /** Returns the headline, or null if there are problems. */
 function verdictOf({ answers: { problems } }: Cluster): string | null {
-  if (problems === null) return 'This musterd is too old to report problems.';
   return problems.total === 0 ? 'All is well.' : null;
 }
 

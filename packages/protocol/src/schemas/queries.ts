@@ -43,8 +43,7 @@ export const journalQuery = Type.Object({
   until: journalTime,
   invocation: Type.Optional(
     Type.String({
-      description:
-        'Only the entries of the run with this invocation id. An older musterd ignores it.',
+      description: 'Only the entries of the run with this invocation id.',
       pattern: '^[0-9a-f]{32}$',
       fault: () => 'must be 32 hex digits',
     }),

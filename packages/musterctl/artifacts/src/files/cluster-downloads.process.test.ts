@@ -44,8 +44,8 @@ beforeEach(async () => {
 });
 afterEach(() => proxy.close());
 
-test('a plan downloads nothing, and with an older server its id is applied through musterctl', async () => {
-  refuse(downloads, 404, 'no-such-path');
+test('a plan downloads nothing, and after a refusal its id is applied through musterctl', async () => {
+  refuse(downloads, 403, 'forbidden');
   const plan = await run('plan shop');
   expect(plan.out).toContain('/srv/node: will be downloaded');
   expect([ownDownloads(), proxy.calls.includes(downloads)]).toEqual([0, false]);
@@ -73,7 +73,7 @@ test.each(['GET /v1/trees', 'GET /v1/projects/shop/build-limits'])(
     expect(plan.out).not.toContain('will be downloaded');
     expect(ownDownloads()).toBe(2);
 
-    refuse(downloads, 404, 'no-such-path');
+    refuse(downloads, 403, 'forbidden');
     expect(await run(`apply --no-block --plan ${planId(plan)} shop`)).toMatchObject({ status: 0 });
     expect((await run('apply --no-block --plan 00000000 shop')).status).toBe(1);
   },

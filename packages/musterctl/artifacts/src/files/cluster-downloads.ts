@@ -1,4 +1,4 @@
-import { ApiError, isTooOld, UnreachableError } from '@muster/client';
+import { ApiError, UnreachableError } from '@muster/client';
 import type { ApiClient } from '@muster/client';
 import { escapeControls } from '@muster/core';
 import { npmTarballUrl } from '@muster/core/files';
@@ -66,7 +66,10 @@ export class ClusterDownloads {
     } catch (error) {
       signal?.throwIfAborted();
       if (!(error instanceof ApiError || error instanceof UnreachableError)) throw error;
-      why = error instanceof ApiError && isTooOld(error) ? null : error.message;
+      // A caller who may not use the cluster's downloads needs no note.
+      const isRefused =
+        error instanceof ApiError && (error.status === 403 || error.code === 'not-found');
+      why = isRefused ? null : error.message;
     } finally {
       progress.close();
     }

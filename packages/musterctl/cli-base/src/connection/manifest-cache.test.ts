@@ -54,7 +54,6 @@ test('a later command downloads nothing, and has its manifests confirmed togethe
 test.each<[string, typeof check]>([
   ['does not show the bundle', () => ({ ...listOf([]), isChecked: true })],
   ['has lost it', (digests) => ({ ...listOf(digests, true), isChecked: true })],
-  ['is too old to check', (digests) => listOf(digests)],
   [
     'refuses the caller',
     () => {

@@ -86,8 +86,8 @@ export class ManifestCache {
     const answer = await this.#client
       .checkBundles(cached.slice(0, maxConfirmedAtOnce), signal)
       .catch(() => null);
-    this.#canConfirm = answer?.isChecked === true;
-    for (const { digest, needsUpload } of this.#canConfirm ? (answer?.trees ?? []) : [])
+    this.#canConfirm = answer !== null;
+    for (const { digest, needsUpload } of answer?.trees ?? [])
       if (!needsUpload) this.#confirmedAt.set(digest, Date.now());
   }
 }

@@ -35,10 +35,7 @@ export async function fetchInvocationLog(
   const signal = AbortSignal.timeout(journalTimeoutMs);
   const read = (which: Selection) => readEntries(client, unit, { machine, ...which }, signal);
   try {
-    // Filter again here, because an older musterd ignores the `invocation` parameter.
-    const entries = (await read({ invocation: invocationId })).filter((entry) =>
-      idFields.some((name) => entry(name) === invocationId),
-    );
+    const entries = await read({ invocation: invocationId });
     const lines = entries.flatMap(linesOf);
     if (lines.length > 0 || entries.length === 0) return lastLines(lines, count);
     // Fall back to a time range: journald cannot tag the output of a process that exited quickly.

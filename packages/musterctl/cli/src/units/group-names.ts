@@ -92,7 +92,7 @@ export async function fetchUnitOrTemplate(client: ApiClient, word: string) {
   return unit ?? (bareName.test(word) ? client.unit(`${word}@.service`) : null);
 }
 
-/** A worker or an older musterd may refuse these lists, and still answer the verb's own request. */
+/** A worker may refuse these lists, and still answer the verb's own request. */
 function nullIfRefused(error: unknown): null {
   if (error instanceof ApiError && error.status < 500) return null;
   throw error;

@@ -24,8 +24,7 @@ export async function runWebServer(
   { readOnly = false, port = 0, listen }: WebOptions,
 ): Promise<void> {
   const files = webAssets();
-  // An older musterd has no roles, and lets every caller do everything.
-  const { role = 'admin', project, logs } = await client.version();
+  const { role, project, logs } = await client.version();
   const canInspect = role === 'admin' || project !== undefined;
   const isForTeam = listen !== undefined;
   const links = new LoginLinks(Date.now);

@@ -43,8 +43,7 @@ export function withAdviceForSync(
 }
 
 /** The lines of `musterctl status` for the latest commits that are not deployed. */
-export function undeployedCommitLines(body: ProjectsBody | null): string[] {
-  const { projects = [], firstAttempts = [] } = body ?? {};
+export function undeployedCommitLines({ projects, firstAttempts = [] }: ProjectsBody): string[] {
   return [...projects.flatMap(({ attempt }) => attempt ?? []), ...firstAttempts]
     .filter(({ phase }) => phase !== 'deployed' && phase !== 'rolling-out')
     .map((each) => escapeControls(`  Commit of ${each.project}: ${describeAttempt(each)}`));

@@ -8,14 +8,13 @@ export interface ProjectUrl {
   readonly problem: string | null;
 }
 
-/** @param body - null for an older musterd, which has no routes */
-export function projectUrls(body: RoutesBody | null, project: string): ProjectUrl[] {
-  const routes = body?.routes.filter(
+export function projectUrls(body: RoutesBody, project: string): ProjectUrl[] {
+  const routes = body.routes.filter(
     (route) => route.project === project && route.wanted > 0 && route.redirectTo === undefined,
   );
-  return (routes ?? []).map(({ isPlain, host, path, servedBy, certificate }) => {
+  return routes.map(({ isPlain, host, path, servedBy, certificate }) => {
     const url = `${isPlain ? 'http' : 'https'}://${host}${path}`;
-    if (body?.proxies.length === 0) return { url, problem: 'the cluster has no proxy' };
+    if (body.proxies.length === 0) return { url, problem: 'the cluster has no proxy' };
     if (certificate?.state === 'missing')
       return { url, problem: 'it has no trusted certificate yet' };
     return { url, problem: servedBy.length === 0 ? 'no proxy serves it' : null };

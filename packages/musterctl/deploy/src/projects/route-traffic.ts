@@ -3,7 +3,7 @@ import type { ApiClient } from '@muster/client';
 import { fallbackOnError } from '@muster/core';
 import type { TrafficBody } from '@muster/protocol';
 
-/** Returns the last minute's traffic, or null if musterd cannot tell, as a worker or an older one. */
+/** Returns the last minute's traffic, or null if musterd cannot tell, as on a worker. */
 export function fetchTraffic(client: ApiClient, project?: string): Promise<TrafficBody | null> {
   return client.traffic(project).catch(fallbackOnError(ApiError, null));
 }

@@ -21,8 +21,7 @@ export type LastKnownMachine = Pick<MachineBody, 'hostname' | 'metadata' | 'addr
 export interface ClusterResponses
   extends Pick<UnitStatesBody, 'states' | 'pending'>, Pick<ProjectsBody, 'projects'> {
   readonly summary: ClusterBody;
-  /** Null if musterd is too old to report problems. */
-  readonly problems: ClusterProblemsBody | null;
+  readonly problems: ClusterProblemsBody;
   readonly failedChanges: FailedChangesBody['changes'];
   readonly machines: readonly MachineBody[];
   readonly units: readonly UnitBody[];

@@ -5,14 +5,14 @@ import type { DisplayStatus, Route } from './status.ts';
 /* This file selects among the problems that musterd reports. It finds none of its own. */
 
 export type Problem = ClusterProblemsBody['causes'][number];
-export type Problems = Pick<ClusterProblemsBody, 'causes' | 'total'> | null;
+export type Problems = Pick<ClusterProblemsBody, 'causes' | 'total'>;
 
 /** Returns the problems that match. One that is part of another is replaced by that one. */
 export function mainProblems(
   problems: Problems,
   matches: (problem: Problem) => boolean = () => true,
 ): Problem[] {
-  const all: readonly Problem[] = problems?.causes ?? [];
+  const all = problems.causes;
   const keys = new Set(all.map(({ key }) => key));
   const wanted = new Set(
     all.filter(matches).map(({ key, partOf = key }) => (keys.has(partOf) ? partOf : key)),
@@ -29,9 +29,9 @@ export function reportedHealth(
   isOn: boolean,
   matches: (problem: Problem) => boolean,
 ): { status: DisplayStatus; titles: string[] } {
-  const titles = (problems?.causes ?? []).filter(matches).map(({ title }) => title);
+  const titles = problems.causes.filter(matches).map(({ title }) => title);
   if (titles.length > 0) return { status: 'failed', titles };
-  const isComplete = problems !== null && problems.total === problems.causes.length;
+  const isComplete = problems.total === problems.causes.length;
   return { status: isOn && isComplete ? 'up' : 'idle', titles };
 }
 

@@ -91,8 +91,7 @@ const noRoutes: RoutesBody['routes'] = [];
 /** Polls the routes only while a proxy or certificate has a problem, to tell which projects it affects. */
 export function useRoutesDuringIngressProblem(): RoutesBody['routes'] {
   const { problems } = usePage().cluster.answers;
-  const isNeeded =
-    problems?.causes.some(({ code }) => /^(?:proxy|route-certificate)-/.test(code)) === true;
+  const isNeeded = problems.causes.some(({ code }) => /^(?:proxy|route-certificate)-/.test(code));
   const read = async () =>
     isNeeded ? (await requestJson<RoutesBody>('v1/routes')).routes : noRoutes;
   return usePolling(read, String(isNeeded), 15_000).value ?? noRoutes;

@@ -99,8 +99,7 @@ function Resources({ body: { id, capacity, promised } }: { body: MachineBody }) 
     resource: 'cpus' | 'memoryBytes',
     write: (amount: number) => string,
   ) => {
-    // `promised` is optional, because an older musterd does not report reserved resources.
-    const amounts = { used: value?.[resource], reserved: promised?.[resource] };
+    const amounts = { used: value?.[resource], reserved: promised[resource] };
     return (
       <section>
         <h2>

@@ -37,7 +37,7 @@ export function OverviewView({ verdict }: { verdict: string | null }) {
 
 function summaryOf({ answers, copies, machines }: Cluster): string {
   const { leader, counts, silentSince } = answers.summary;
-  const votes = answers.problems?.votes;
+  const votes = answers.problems.votes;
   const changing = copies.filter(({ status }) => status === 'changing').length;
   const gone = [...machines.values()]
     .filter(({ presence }) => presence === 'gone')

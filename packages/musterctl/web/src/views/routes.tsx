@@ -38,7 +38,7 @@ export function RoutesView() {
 }
 
 function AllRoutes() {
-  const causes = usePage().cluster.answers.problems?.causes ?? [];
+  const { causes } = usePage().cluster.answers.problems;
   const hasProblem = (route: Route) => causes.some((each) => concernsRoute(each, route));
   // Remember the last response, so that it stays visible when a request fails.
   const last = useRef<RoutesBody | undefined>(undefined);

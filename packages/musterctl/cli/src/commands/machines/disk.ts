@@ -69,11 +69,9 @@ async function disk(
   if (failures.length > 0) throw new CommandFailedError('the result is incomplete');
 }
 
-/** A missing right, or a musterd that lacks the command, ends it at once. */
+/** A missing right ends the command at once. */
 function isPartialFailure(error: unknown): error is ApiError {
-  return (
-    error instanceof ApiError && ![401, 403].includes(error.status) && error.code !== 'no-such-path'
-  );
+  return error instanceof ApiError && ![401, 403].includes(error.status);
 }
 
 /** A full disk may have stopped etcd, and then at least the machine that answers is shown. */

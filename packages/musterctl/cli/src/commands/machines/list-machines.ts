@@ -73,7 +73,7 @@ async function requestUsage(
 ): Promise<UsageById> {
   const usage = new Map<string, MachineUsageBody>();
   await forEachLimited(machines, maxParallelRequests, async ({ id }) => {
-    // A machine may have no API listener, have just left, or be too old for this endpoint.
+    // A machine may have no API listener, or have just left.
     const used = await client.machineUse(id).catch(fallbackOnError(ApiError, null));
     if (used !== null) usage.set(id, used);
   });

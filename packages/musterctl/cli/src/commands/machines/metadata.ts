@@ -42,7 +42,7 @@ async function patch(
   const client = connect();
   const id = await findMachine(client, machine);
   const plan = await client.metadataPlan(id, change);
-  const warnings = (plan?.warnings ?? []).map(({ unit, message }) => `${unit}: ${message}`);
+  const warnings = plan.warnings.map(({ unit, message }) => `${unit}: ${message}`);
   await confirmDataWarnings(terminal, options, warnings);
   const { metadata, isPresent } = await client.patchMetadata(id, change);
   const shown = Object.entries(metadata).map(([key, value]) =>
