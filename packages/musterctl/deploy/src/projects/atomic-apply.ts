@@ -2,7 +2,6 @@ import type { ApiClient } from '@muster/client';
 import { atomicUndoRefusal, planAtomicUndo, reversedChanges } from '@muster/core';
 import type { AtomicRevision } from '@muster/core';
 import type { ProjectApplyRequest, RolloutBody } from '@muster/protocol';
-import { CommandFailedError } from '@muster/cli-base/args/errors';
 import { shortNameList } from '@muster/cli-base/output/fold-names';
 import type { PlanWithLocations } from './located-plan.ts';
 
@@ -38,21 +37,13 @@ export async function foreseeUndoRefusal(
   return atomicUndoRefusal(revision, changes);
 }
 
-/** Plans the undo as the leader does. @throws {CommandFailedError} if it is refused */
-export async function planUndoOfApply(
-  apply: AtomicApply & { readonly programName: string },
-  rollout: RolloutBody,
-) {
-  const { client, project, programName } = apply;
+/** Returns the request with which the leader would undo the apply, or null if it would refuse. */
+export async function undoRequestOf(apply: AtomicApply, rollout: RolloutBody) {
+  const { client, project } = apply;
   const planned = await planAtomicUndo(revisionOf(apply), rollout, (request) =>
     client.planProject(project, request),
   );
-  if (!('refusal' in planned)) return planned;
-  const remedy =
-    rollout.completed.length === 0
-      ? 'Correct it, and apply again'
-      : `Correct the revision, or: ${programName} rollout undo ${project}`;
-  throw new CommandFailedError(`${planned.refusal}. ${remedy}`);
+  return 'refusal' in planned ? null : planned.request;
 }
 
 /** Returns the units that the apply has created, and that the undo to `restores` has left. */
