@@ -171,7 +171,8 @@ export function createApiServer(given: ApiServerOptions): ApiServer {
 
 function permissionOf(method: string, route: string | null): EndpointAccessRule {
   const effective = method === 'HEAD' ? 'GET' : method;
-  // Readers get 404, not 403, for an unknown path, by which clients recognise an older musterd.
+  // Readers get 404, not 403, for an unknown path, by which the next release's musterctl
+  // recognises that this one lacks a route.
   const isOpen = route === null || route === '/metrics';
   if (isOpen) return effective === 'GET' ? { roles: ['reader'] } : {};
   return apiOperations[route]?.[effective] ?? {};

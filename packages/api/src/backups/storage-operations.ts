@@ -22,7 +22,7 @@ export const backupStorageOperations = defineOperations({
     ),
     PUT: {
       summary: 'Tests and sets the backup storage, and asks the leader for a backup.',
-      errors: ['conflict', 'older-version', 'own-etcd', 'refused', 'store-full'],
+      errors: ['conflict', 'own-etcd', 'refused', 'store-full'],
       handle: async (exchange, context) => {
         const { origin } = writeContextOf(exchange, context);
         const body = await readSecretBody(exchange, backupStorageRequest, maxBodyBytes);

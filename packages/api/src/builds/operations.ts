@@ -91,7 +91,7 @@ export const buildOperations = defineOperations({
     GET: {
       deployers: 'project',
       summary: 'Returns where a sandboxed project may build, and with how much memory.',
-      errors: ['not-found', 'older-version'],
+      errors: ['not-found'],
       handle: (exchange, { units }) => readBuildLimits(units, projectInPath(exchange)),
     },
   },
@@ -101,7 +101,7 @@ export const buildOperations = defineOperations({
       summary: 'Loads a unit in whose sandbox a sandboxed project can run its build.',
       description:
         'Wait until the unit is loaded, start a run of it, and destroy it. Otherwise the leader destroys it after about a minute.',
-      errors: ['conflict', 'not-found', 'older-version', 'refused', 'restore-held', 'store-full'],
+      errors: ['conflict', 'not-found', 'refused', 'restore-held', 'store-full'],
       handle: async (exchange, context) => {
         const request = await readValidJson(exchange, schemas.builderRequest);
         const { origin } = writeContextOf(exchange, context);

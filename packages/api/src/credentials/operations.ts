@@ -46,7 +46,7 @@ export const credentialOperations = defineOperations({
     PUT: {
       deployers: 'credential',
       summary: 'Stores a secret. If the value is new, the leader restarts the units that use it.',
-      errors: ['conflict', 'older-version', 'refused', 'restore-held', 'store-full'],
+      errors: ['conflict', 'refused', 'restore-held', 'store-full'],
       handle: async (exchange, context) => {
         const { clock, units } = context;
         const { origin } = writeContextOf(exchange, context);

@@ -27,7 +27,7 @@ export const variableOperations = defineOperations({
       deployers: 'project',
       summary: 'Merges variables into the secret `PROJECT-env`, also before the project exists.',
       description: 'With an empty list, a preview gets the current variables of its pool.',
-      errors: ['conflict', 'not-found', 'older-version', 'refused', 'restore-held', 'store-full'],
+      errors: ['conflict', 'not-found', 'refused', 'restore-held', 'store-full'],
       handle: async (exchange, context) => {
         const patch = await readPatch(exchange);
         const { caller, budget } = exchange;

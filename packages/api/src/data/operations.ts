@@ -52,7 +52,7 @@ export const dataOperations = defineOperations({
       summary:
         'Returns the machine and the units for `musterctl data restore`, or why it cannot work.',
       query: dataRestoreQuery,
-      errors: ['not-found', 'not-now', 'older-version'],
+      errors: ['not-found', 'not-now'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
         const { machine, repeat } = validateQuery(dataRestoreQuery, exchange.query);
@@ -92,14 +92,7 @@ export const dataOperations = defineOperations({
       description:
         'If the same operation is under way, it is returned. One that has failed halfway is continued.',
       query: dataOperationQuery,
-      errors: [
-        'conflict',
-        'machine-unreachable',
-        'not-found',
-        'not-now',
-        'older-version',
-        'store-full',
-      ],
+      errors: ['conflict', 'machine-unreachable', 'not-found', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
         const request = await readValidJson(exchange, dataOperationRequest);
@@ -131,14 +124,7 @@ export const dataOperations = defineOperations({
     POST: {
       changesUnits: true,
       summary: 'Asks the leader to return to the data that the latest restore has replaced.',
-      errors: [
-        'conflict',
-        'machine-unreachable',
-        'not-found',
-        'not-now',
-        'older-version',
-        'store-full',
-      ],
+      errors: ['conflict', 'machine-unreachable', 'not-found', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const writer = writeContextOf(exchange, context);
         const { revision, operation } = await requestDataUndo(writer, unitNameInPath(exchange));
@@ -157,14 +143,7 @@ export const dataOperations = defineOperations({
       changesUnits: true,
       summary: "Asks the leader to go back to a copy, and to set the unit's present data aside.",
       query: dataCopyQuery,
-      errors: [
-        'conflict',
-        'machine-unreachable',
-        'not-found',
-        'not-now',
-        'older-version',
-        'store-full',
-      ],
+      errors: ['conflict', 'machine-unreachable', 'not-found', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const writer = writeContextOf(exchange, context);
         const { revision, operation } = await requestGoBackToCopy(
@@ -183,7 +162,6 @@ export const dataOperations = defineOperations({
         'machine-unreachable',
         'not-found',
         'not-now',
-        'older-version',
         'refused',
         'restore-held',
       ],
@@ -204,7 +182,7 @@ export const dataOperations = defineOperations({
       worksOnWorkers: true,
       summary: 'Deletes a copy on this machine, after the same checks.',
       query: dataCopyQuery,
-      errors: ['conflict', 'not-found', 'not-now', 'older-version', 'refused', 'restore-held'],
+      errors: ['conflict', 'not-found', 'not-now', 'refused', 'restore-held'],
       handle: async (exchange, context) => {
         const copy = copyInQuery(exchange);
         await removeLocalDataCopy(context, unitNameInPath(exchange), copy);

@@ -78,9 +78,7 @@ function describeMemory({ capacity }: Machine): string {
   return `${Math.round(capacity.memoryBytes / 1024 ** 2)} MiB`;
 }
 
-/** Describes the capacity left for units. Null for an older musterd, which reserves none. */
-function describeAllocatable({ capacity }: Machine): string | null {
-  if (capacity.reserved === undefined) return null;
+function describeAllocatable({ capacity }: Machine): string {
   const { memory, cpu, disk, tasks } = allocatableOf(capacity);
   const diskText = disk === Infinity ? '' : `, ${formatBytes(disk)} of disk`;
   const tasksText = tasks === Infinity ? '' : `, ${tasks} tasks`;

@@ -106,7 +106,6 @@ export const fileOperations = defineOperations({
         'files-few-copies',
         'files-mismatch',
         'files-no-space',
-        'older-version',
         'store-full',
         'tree-missing',
       ],

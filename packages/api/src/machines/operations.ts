@@ -130,7 +130,7 @@ export const machineOperations = defineOperations({
   '/v1/machines/{id}/cordon': {
     PUT: {
       summary: 'Cordons a machine: it keeps its units, but gets no new ones.',
-      errors: ['conflict', 'older-version', 'restore-held', 'store-full'],
+      errors: ['conflict', 'restore-held', 'store-full'],
       handle: async (exchange, context) =>
         setCordon(exchange, context, await readValidJson(exchange, requests.cordonRequest)),
     },
@@ -155,7 +155,7 @@ export const machineOperations = defineOperations({
     PUT: {
       changesUnits: true,
       summary: 'Drains a machine (202). It gets no new units until it is uncordoned.',
-      errors: ['conflict', 'not-now', 'older-version', 'store-full'],
+      errors: ['conflict', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
         const request = await readValidJson(exchange, requests.drainRequest);
@@ -167,7 +167,7 @@ export const machineOperations = defineOperations({
     POST: {
       changesUnits: true,
       summary: 'Moves a unit, and those that must run with it, to a machine (202).',
-      errors: ['conflict', 'leaves-data', 'not-found', 'not-now', 'older-version', 'store-full'],
+      errors: ['conflict', 'leaves-data', 'not-found', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
         const { machine, ...consent } = await readValidJson(exchange, requests.moveRequest);
@@ -182,7 +182,7 @@ export const machineOperations = defineOperations({
     GET: {
       summary: 'Returns what `musterctl move --with-data` has to move, or why it cannot.',
       query: dataMoveQuery,
-      errors: ['not-found', 'not-now', 'older-version'],
+      errors: ['not-found', 'not-now'],
       handle: async (exchange, context) => {
         const name = unitNameInPath(exchange);
         const { machine } = validateQuery(dataMoveQuery, exchange.query);

@@ -4,7 +4,7 @@ import type { AlertSettingsPatch } from '@muster/protocol';
 
 /**
  * Makes the URL of a well-known service work as it was copied. The format that the host needs is
- * chosen unless the request has one. The result is stored, so an older leader uses it too.
+ * chosen unless the request has one.
  */
 export function adaptToWebhookHost(request: AlertSettingsPatch): AlertSettingsPatch {
   if (request.webhook === undefined || !URL.canParse(request.webhook)) return request;
@@ -12,7 +12,8 @@ export function adaptToWebhookHost(request: AlertSettingsPatch): AlertSettingsPa
   const format = request.format ?? formatFor(url);
   if (format === null) return request;
   if (webhookServiceOf(url) !== 'discord') return { ...request, format };
-  // An older leader sends a field `text`, which Discord takes only at its endpoint for Slack.
+  // The format `json`, which can also be chosen later, has a field `text`. Discord takes that only
+  // at its endpoint for Slack.
   url.pathname = url.pathname.replace(/(\/webhooks\/\d+\/[\w-]+)\/?$/, '$1/slack');
   return { ...request, format, webhook: url.href };
 }

@@ -150,7 +150,6 @@ export const projectOperations = defineOperations({
         'files-no-space',
         'machine-unreachable',
         'no-keeper',
-        'older-version',
         'restore-held',
         'store-full',
         'tree-missing',

@@ -45,7 +45,6 @@ const unitErrors = [
   'not-found',
   'not-launched',
   'not-on-machine',
-  'older-version',
   'other-content',
   'refused',
   'store-full',

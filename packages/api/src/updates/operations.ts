@@ -38,7 +38,7 @@ export const osUpdateOperations = defineOperations({
     PUT: {
       changesUnits: true,
       summary: 'Drains, reboots and checks a machine (202). Uncordoning it cancels this.',
-      errors: ['conflict', 'not-now', 'older-version', 'store-full'],
+      errors: ['conflict', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const machine = machineIdInPath(exchange);
         const request = await readValidJson(exchange, drainRequest);
@@ -75,7 +75,6 @@ export const osUpdateOperations = defineOperations({
         'conflict',
         'not-found',
         'not-now',
-        'older-version',
         'refused',
         'store-full',
         'machine-unreachable',
@@ -102,7 +101,7 @@ export const osUpdateOperations = defineOperations({
     POST: {
       changesUnits: true,
       summary: "Starts, accepts, abandons or rolls back the rollout of a group's package updates.",
-      errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
+      errors: ['conflict', 'not-found', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const { action } = await readValidJson(exchange, schemas.packageActionRequest);
         return actOnPackageRollout(writeContextOf(exchange, context), groupOf(exchange), action);
@@ -112,7 +111,7 @@ export const osUpdateOperations = defineOperations({
   '/v1/updates/{group}/skips': {
     POST: {
       summary: 'Leaves the pending versions of source packages out, or allows them again.',
-      errors: ['conflict', 'not-found', 'not-now', 'older-version', 'store-full'],
+      errors: ['conflict', 'not-found', 'not-now', 'store-full'],
       handle: async (exchange, context) => {
         const request = await readValidJson(exchange, schemas.packageSkipRequest);
         return writePackageSkips(writeContextOf(exchange, context), groupOf(exchange), request);

@@ -106,7 +106,7 @@ function askSome(count: number, peers: Peers, clock = new VirtualClock()) {
 }
 
 test.each([
-  ['an unknown path', 404, '{}', 'too-old'],
+  ['an unknown path', 404, '{}', 'failed'],
   ['an error', 503, '{}', 'failed'],
   ['no JSON', 200, '<', 'failed'],
   ['other fields', 200, '{"at":1,"units":[{}]}', 'failed'],

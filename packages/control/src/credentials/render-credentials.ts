@@ -82,13 +82,7 @@ export function renderCredentialRestarts(
     return { unit, machine, ...progress, ...once, state, minReadyMs: availability.minReadyMs };
   });
   const { rollback } = credential;
-  if (rollback === undefined) return { revision: snapshot.revision, copies };
-  // Mark a copy as failed, because an older musterctl ignores `rollback` and would report success.
-  const reason = `${rollback}, so the previous value is back`;
-  const marked = copies.map((copy, i) =>
-    i > 0 ? copy : { ...copy, state: 'failed' as const, reason },
-  );
-  return { revision: snapshot.revision, copies: marked, rollback };
+  return { revision: snapshot.revision, copies, ...(rollback !== undefined && { rollback }) };
 }
 
 /** A run that ended before the value was stored says nothing about that value. */

@@ -111,7 +111,7 @@ function whyUnbound(name: string, text: string): string | null {
     if (sourcesWithDigests(file) !== null) return null;
     return `[${xFilesSectionName}] does not have one Tree= for each source of files: remove that section, and let musterctl send the files`;
   }
-  // A relative path in [Service] is no source: older clients leave it to systemd.
+  // A relative path in [Service] is no source: a client that uploads nothing leaves it to systemd.
   const counts = ({ index }: { index: number }): boolean =>
     file.options[index]?.section !== 'Service';
   const asks =
@@ -121,5 +121,5 @@ function whyUnbound(name: string, text: string): string | null {
   const [fault] = checkFilesOption(file, name).problems;
   const source = readFileSources(file).sources.find(counts);
   if (fault !== undefined || source === undefined) return fault ?? null;
-  return `${optionLineAt(file, source.index)} needs files that were not sent: this client is too old for that, so use a musterctl of the cluster's version`;
+  return `${optionLineAt(file, source.index)} needs files that were not sent: use musterctl, which uploads them`;
 }

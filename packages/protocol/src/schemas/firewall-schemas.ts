@@ -18,7 +18,7 @@ export const firewallPatch = strictObject(
       Type.Array(Type.String({ maxLength: 64 }), { maxItems: 200, description: allowed }),
     ),
     closesEtcd: optionalBoolean(
-      "Closes etcd's port 7451 too. If nobody has chosen, turning the firewall on sets it, provided that all machines support it.",
+      "Closes etcd's port 7451 too. If nobody has chosen, turning the firewall on sets it.",
     ),
   },
   { minProperties: 1, emptyFault: () => 'must have isOn, allow or closesEtcd' },

@@ -112,7 +112,7 @@ export const journalLine = Type.Union(
       },
       {
         description:
-          'The entries of this machine cannot be read. `code` is usually `machine-absent`, `machine-silent`, `machine-unreachable`, `machine-too-old`, `too-many-machines`, `too-many-units` or `entry-too-large`.',
+          'The entries of this machine cannot be read. `code` is usually `machine-absent`, `machine-silent`, `machine-unreachable`, `refused`, `too-many-machines`, `too-many-units` or `entry-too-large`. 0.7.0 says `machine-too-old` for `refused`.',
       },
     ),
     Type.Object(

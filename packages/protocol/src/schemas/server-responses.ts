@@ -67,7 +67,7 @@ const server = namedObject('Server', {
     databaseBytes: nullable(uint()),
   }),
   health: nullable(report, {
-    description: "The server's own report. null: its musterd does not run, or is too old.",
+    description: "The server's own report. null: its musterd does not run, or has not reported.",
   }),
   busy: Type.Optional(
     enumOf(serverBusyReasons, { description: 'Why it is not expected to respond now.' }),

@@ -121,10 +121,8 @@ test('refuses bad input', async () => {
 
 test.each<[string, RequestListener]>([
   [' and does not answer', () => {}],
-  [
-    ', but its musterd is too old for this, or refuses this server',
-    (_, res) => void res.writeHead(404).end(),
-  ],
+  [', but it refuses this server', (_, res) => void res.writeHead(403).end()],
+  [', but it answers with status 404', (_, res) => void res.writeHead(404).end()],
   [', but its answer is no journal', (_, res) => void res.end('{"type":"entry"}\n')],
 ])('fails after the other lines if a machine has the unit%s', async (why, answer) => {
   log(m1, 'web', 'one');
@@ -133,18 +131,11 @@ test.each<[string, RequestListener]>([
   expect(await journal('-ocat', 'w*')).toEqual({ status: 1, out: 'one\n', err });
 });
 
-test('-p filters on each machine, and shows nothing of one that would ignore it', async () => {
+test('-p filters on each machine', async () => {
   for (const machine of [m1, m2]) for (const level of ['err', 'info']) log(machine, 'web', level);
   const args = ['-ocat', '-p', 'err', '-u', 'web'];
   expect(await journal(...args)).toEqual({ status: 0, out: 'err\nerr\n', err: '' });
   expect(await journal('-p', 'error', 'web')).toMatchObject({ status: 2 });
-
-  cli().cluster.addMachine(m2, '10.0.0.2', { apiUrl: 'http://127.0.0.1:1', recordVersion: 22 });
-  expect(await journal(...args)).toEqual({
-    status: 1,
-    out: 'err\n',
-    err: expect.stringContaining('host-56 has web.service, but its musterd is too old to filter'),
-  });
 });
 
 test('mentions --merge if older lines are asked for, and the unit has moved', async () => {
