@@ -124,6 +124,39 @@ test('on a phone, the overview and the project begin with the outage and its com
       units: ['db.service'],
     },
   ];
+  await page.route('**/v1/causes?*', (route) =>
+    route.fulfill({ json: { revision: 1, total: 2, causes } }),
+  );
+  await page.reload();
+  for (const view of ['#/project/store', '#/']) {
+    await go(page, view);
+    await sees(page, 'article', /^db is down, because dub-01 .* forget dub-01 Copy$/);
+    const { y = Infinity, height = 0 } = (await page.locator('article').boundingBox()) ?? {};
+    expect(y + height).toBeLessThan(660);
+  }
+  await sees(page, 'h1', /^db is down/);
+  await sees(page, 'article p code', /^musterctl explain db.service$/);
+  await press('Copy');
+  await sees(page, 'article button', 'Copied');
+  const copied = await page.evaluate(() => navigator.clipboard.readText());
+  expect(copied).toBe('musterctl machine forget dub-01');
+  await page.unrouteAll();
+});
+
+test('a service that has ended is wrong', async () => {
+  await show(3, 3);
+  cluster.report(unit, { activeState: 'inactive', subState: 'dead' });
+  await sees(
+    page,
+    'article',
+    /^api@1 has ended on .* it should stay up If it is a job, give it Type=oneshot/,
+  );
+  await sees(page, '.copy.ended', /^@1$/);
+  for (const line of ['TypeError: bad', '  at a', '  at b', '  at c', '}']) cluster.log(unit, line);
+  cluster.fail(unit, 1, 'Node.js v20.19.0');
+  await sees(page, 'samp', 'TypeError: bad');
+  cluster.report(unit);
+  await sees(page, 'h1', 'All is well.');
 });
 
 test('routes have a view once there are some, which follows copies and certificates', async () => {

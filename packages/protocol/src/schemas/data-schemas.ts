@@ -36,9 +36,9 @@ export const dataBackupsResponse = snapshotResponse('DataBackups', {
       lastSuccess: nullable(uint({ description: 'When it began, in ms since the epoch.' })),
       result: nullable(Type.String({ description: 'Of the latest run, as in `/v1/timers`.' })),
       units: stringList('The units that share its machine and its backup, including itself.'),
-      omitted: Type.Optional(stringList('Their data that the backup leaves out.')),
-      stopped: Type.Optional(stringList('The units that are stopped for a copy now.')),
-      faults: Type.Optional(stringList('Any of `failed`, `unverified`, `damaged` and `vanished`.')),
+      omitted: stringList('Their data that the backup leaves out.'),
+      stopped: stringList('The units that are stopped for a copy now.'),
+      faults: stringList('Any of `failed`, `unverified`, `damaged` and `vanished`.'),
     }),
   ),
 });
@@ -77,12 +77,10 @@ export const dataRestorePlanResponse = Type.Object({
   sticky: stringList('Those of them that get a pin.'),
   directories: stringList('The directories that are backed up.'),
   omitted: stringList('The other data of the units.'),
-  finishedJobs: Type.Optional(
-    objectList('The jobs of the project with `Once=yes`, which do not run again.', {
-      unit: Type.String(),
-      at: Type.Number({ description: 'When its version was applied, in ms since the epoch.' }),
-    }),
-  ),
+  finishedJobs: objectList('The jobs of the project with `Once=yes`, which do not run again.', {
+    unit: Type.String(),
+    at: Type.Number({ description: 'When its version was applied, in ms since the epoch.' }),
+  }),
   images: objectList('The images of `DiskMax=`, by mount point.', {
     path: Type.String(),
     bytes: uint(),

@@ -27,9 +27,9 @@ export const firewallPatch = strictObject(
 export const firewallResponse = snapshotResponse('Firewall', {
   isOn: nullable(Type.Boolean(), { description: 'null: nobody has chosen, so it is off.' }),
   allow: stringList(allowed),
-  closesEtcd: Type.Optional(
-    nullable(Type.Boolean(), { description: 'null: nobody has chosen, so port 7451 is open.' }),
-  ),
+  closesEtcd: nullable(Type.Boolean(), {
+    description: 'null: nobody has chosen, so port 7451 is open.',
+  }),
   origin: nullable(origin),
   units: Type.Array(
     Type.Object({

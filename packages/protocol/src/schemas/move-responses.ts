@@ -106,9 +106,9 @@ export const drainProgressResponse = snapshotResponse('Drain', {
     to: nullable(machine),
     order: nullable(order),
     reason: nullable(reason),
-    isLeftRunning: optionalBoolean(
-      'Whether a unit that is not global stays and keeps running. An older musterd omits it.',
-    ),
+    isLeftRunning: Type.Boolean({
+      description: 'Whether a unit that is not global stays and keeps running.',
+    }),
     runsAgain: optionalTrue('A finished job without `Once=yes`: a move or a reboot runs it again.'),
     leavesData: Type.Optional(
       stringList('The directories and volumes that stay behind when it moves.'),

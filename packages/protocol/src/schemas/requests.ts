@@ -95,11 +95,11 @@ export const putUnitRequest = strictObject(
 );
 
 export const hasAccessRules = optionalBoolean(
-  'Send `true` with units that have `RouteAuth=` or `RouteAllow=`. It has no effect, but a musterd before 0.3.0 refuses it, instead of ignoring the rules.',
+  'It has no effect. The musterctl of 0.7.0 sends it with `RouteAuth=` or `RouteAllow=`.',
 );
 
 export const bringsFiles = optionalBoolean(
-  'Send `true` with units that have uploaded files. It has no effect, but a musterd that is too old for uploads refuses it, instead of storing the unit unchecked.',
+  'It has no effect. The musterctl of 0.7.0 sends it with units that have uploaded files.',
 );
 
 export const unitsWriteRequest = namedRequest('UnitsRequest', {
@@ -130,7 +130,7 @@ export const waitRequest = namedRequest('WaitRequest', {
     }),
   ),
   afterRevision: Type.Optional(
-    // null is accepted as well, for old clients.
+    // The API also takes null, which means the same as no value.
     Type.Unsafe<number>(
       nullableUint('A revision that a write returned. Older states do not count.'),
     ),

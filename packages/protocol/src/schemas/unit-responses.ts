@@ -133,12 +133,10 @@ export const unitStateResponse = Type.Object(
   {
     unit,
     machine,
-    condition: Type.Optional(
-      enumOf(copyConditions, {
-        description:
-          'The state of the instance, compared with its desired state. `failed`, `flapping`, `unhealthy` (it is active, but fails its health check), `ended` (it should stay up, but has exited without an error) and `unknown` (it ended while musterd was not running) are problems. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Older versions omit this field, and later ones may add values.',
-      }),
-    ),
+    condition: enumOf(copyConditions, {
+      description:
+        'The state of the instance, compared with its desired state. `failed`, `flapping`, `unhealthy` (it is active, but fails its health check), `ended` (it should stay up, but has exited without an error) and `unknown` (it ended while musterd was not running) are problems. `skipped`: a condition of its unit file is not met. `idle`: it is only loaded. Later versions may add values.',
+    }),
     loadState: Type.String({ description: '`LoadState` of org.freedesktop.systemd1(5).' }),
     activeState: Type.String({ description: '`ActiveState` of org.freedesktop.systemd1(5).' }),
     subState: Type.String({ description: '`SubState` of org.freedesktop.systemd1(5).' }),
@@ -203,12 +201,10 @@ export const unitStatesResponse = snapshotResponse('States', {
   pending: objectList('Units that should run, but are on no reachable machine. Sorted by unit.', {
     unit,
     machine: nullableString('The unreachable machine that has the unit. null: none has it.'),
-    code: Type.Optional(
-      enumOf(pendingUnitCodes, {
-        description:
-          'The reason for programs. `placing`: the unit is about to be placed. Later versions may add codes.',
-      }),
-    ),
+    code: enumOf(pendingUnitCodes, {
+      description:
+        'The reason for programs. `placing`: the unit is about to be placed. Later versions may add codes.',
+    }),
     reason,
   }),
 });

@@ -8,7 +8,7 @@ const maxLines = 5;
 
 /** Returns a text such as `last good backup 3h ago; the latest has failed`. */
 export function dataBackupText(
-  { lastSuccess, result, method, stopped = [], faults = [], omitted = [] }: DataBackup,
+  { lastSuccess, result, method, stopped, faults, omitted }: DataBackup,
   now: number,
 ): string {
   const parts = [
@@ -37,7 +37,7 @@ export function dataBackupLines(backups: readonly DataBackup[], now: number): st
 /** Returns a note for `explain` if a backup has stopped the unit. */
 export function backupStopNotes(backups: readonly DataBackup[], name: string): string[] {
   return backups
-    .filter(({ stopped }) => stopped?.includes(name))
+    .filter(({ stopped }) => stopped.includes(name))
     .map(
       ({ unit }) =>
         `a backup has stopped it. To give that up: musterctl stop ${backupUnitsOf(unit).job}`,

@@ -1,10 +1,10 @@
 import { escapeControls } from '@muster/core';
 import type { ClusterProblemsBody } from '@muster/protocol';
 
-export type MissingItems = NonNullable<ClusterProblemsBody['notSetUp']>;
+export type MissingItems = ClusterProblemsBody['notSetUp'];
 
 /** Returns the line of `musterctl status` about the things that are not set up, if there are any. */
-export function notSetUpLine(items: MissingItems = []): string[] {
+export function notSetUpLine(items: MissingItems): string[] {
   const titles = items.filter(({ isDismissed }) => !isDismissed).map(({ title }) => title);
   if (titles.length === 0) return [];
   return [escapeControls(`  Not set up: ${titles.join(', ')}. See: musterctl cluster checklist`)];

@@ -137,7 +137,7 @@ function warnOfJobsAfter(
   plan: DataRestorePlanBody,
   time: number,
 ): void {
-  for (const { unit } of plan.finishedJobs?.filter(({ at }) => at > time) ?? [])
+  for (const { unit } of plan.finishedJobs.filter(({ at }) => at > time))
     terminal.printError(
       `warning: ${unit} does not run again by itself: if it migrates these data, run "musterctl restart ${unit}" afterwards`,
     );

@@ -19,7 +19,7 @@ export async function downtimeLines(
     const { units } = await client.drainStatus(machine, { isForced: false });
     // A global unit goes on serving from the other machines, if there are any.
     const isAlone = body.machines.length === 1;
-    const down = units.filter(({ isLeftRunning }) => isAlone || isLeftRunning === true);
+    const down = units.filter(({ isLeftRunning }) => isAlone || isLeftRunning);
     const names = down.map(({ unit }) => unit);
     if (names.length > 0)
       lines.push(`Down while ${nameOf(machine)} reboots: ${shortList(names, 20)}`);

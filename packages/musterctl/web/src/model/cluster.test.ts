@@ -54,7 +54,7 @@ test('a project lists its database before the backup, and counts no timer', asyn
   expect(instances).toBe('0 of 2 instances up');
 });
 
-test('a copy has the status of its condition; with an older musterd, an end is not judged', async () => {
+test('a copy has the status of its condition', async () => {
   const dead = { activeState: 'inactive', subState: 'dead' };
   made.report('db.service', dead);
   made.report('web@1.service', { ...dead, result: 'skipped' });
@@ -67,11 +67,6 @@ test('a copy has the status of its condition; with an older musterd, an end is n
   const cluster = await read();
   const webs = { 'web@1.service': 'idle', 'web@2.service': 'up', 'web@3.service': 'failed' };
   expect(statusesIn(cluster)).toEqual({ ...webs, 'db.service': 'ended' });
-  const states = cluster.answers.states.map((state) => {
-    const { condition: _, ...older } = state;
-    return older;
-  });
-  expect(statusesIn(await read({ states }))).toEqual({ ...webs, 'db.service': 'idle' });
 });
 
 test('a new unit is pending only if no machine can take it', async () => {

@@ -88,7 +88,7 @@ export function buildCluster(
   };
   for (const state of answers.states) {
     const { unit, machine } = state;
-    add({ unit, machine, state, ...evaluateCopyStatus(state, units.get(unit)?.body) });
+    add({ unit, machine, state, ...evaluateCopyStatus(state) });
   }
   for (const { unit, machine, code, reason } of answers.pending) {
     const isExpected =

@@ -55,20 +55,17 @@ const statusByCondition: Readonly<Record<Condition, DisplayStatus>> = {
 };
 
 /** Returns the status of a copy that systemd has reported on, and why it is not up. */
-export function evaluateCopyStatus(
-  state: UnitStateBody,
-  unit: UnitBody | undefined,
-): { readonly status: DisplayStatus; readonly reason: string | null } {
-  // Derive the condition if an older musterd sends none. A clean exit then counts as `finished`.
-  const desiredState = unit?.desiredState === 'launched' ? 'launched' : 'loaded';
-  const { condition = conditionOf(state, desiredState, { endsWhenDone: true }) } = state;
-  const judged = { ...state, condition };
-  const hasFailed = condition === 'restarting' && needsAttention(judged);
+export function evaluateCopyStatus(state: UnitStateBody): {
+  readonly status: DisplayStatus;
+  readonly reason: string | null;
+} {
+  const { condition } = state;
+  const hasFailed = condition === 'restarting' && needsAttention(state);
   // A newer musterd can send a condition that this page does not know.
   const status = hasFailed ? 'failed' : (statusByCondition[condition] ?? 'changing');
   return {
     status,
-    reason: explainFailure(judged) ?? healthCheckNote(state) ?? (state.kept ? keptCopyNote : null),
+    reason: explainFailure(state) ?? healthCheckNote(state) ?? (state.kept ? keptCopyNote : null),
   };
 }
 

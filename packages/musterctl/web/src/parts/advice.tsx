@@ -45,7 +45,7 @@ function Command({ of }: { of: string }) {
 
 /** Shows musterd's checklist of the things that a cluster in production should have. */
 export function NotSetUp({ isOpen = false }: { isOpen?: boolean }) {
-  const all = usePage().cluster.answers.problems.notSetUp ?? [];
+  const all = usePage().cluster.answers.problems.notSetUp;
   const items = all.filter(({ isDismissed }) => !isDismissed);
   if (items.length === 0) return null;
   const codes = all.map(({ code }) => code).join(',');

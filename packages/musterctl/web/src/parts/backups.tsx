@@ -50,7 +50,7 @@ function BackupRow({
   status,
   titles,
 }: { backup: DataBackup } & ReturnType<typeof backupHealth>) {
-  const { unit, project, lastSuccess, result, calendar, method, omitted = [] } = backup;
+  const { unit, project, lastSuccess, result, calendar, method, omitted } = backup;
   const notes = [
     result === 'running' && 'one is running',
     method === 'live' && 'may be inconsistent',
