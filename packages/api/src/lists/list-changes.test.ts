@@ -115,7 +115,7 @@ test('a long list is compressed for clients that accept it', async () => {
   expect(gunzipSync(zipped.body).toString()).toBe(plain.body.toString());
 });
 
-test('an absent machine has the host name that it had last, except where older clients look', async () => {
+test('an absent machine has the host name that it had last, except in the list of machines', async () => {
   await client.writeUnits([launched('a.service')]);
   await client.machines();
   await api.cluster.removeMachine(here);

@@ -78,7 +78,7 @@ export async function syncBackupSecrets(
 
 /**
  * Whether a unit's backup job is skipped while the project has no secret. With a secret of the
- * project's own, the job keeps the text that 0.4.0 has given it.
+ * project's own, a job that 0.4.0 has stored without that condition keeps its text.
  */
 export function isBackupJobOptional(
   snapshot: ClusterSnapshot,

@@ -98,7 +98,7 @@ function assertNoStorageKeys({ credentials }: ClusterSnapshot, project: string):
   }
 }
 
-/** Gives limits that 0.3.0 wrote their `createdAt`, before an apply can name another directory. */
+/** Dates limits that 0.3.0 stored without `createdAt`, before an apply can name another directory. */
 export async function dateOlderLimits(units: UnitRegistry, project: string): Promise<void> {
   const { limits, restore } = (await units.cluster()).snapshot();
   const isDue = limits.has(project) && limits.get(project)?.createdAt === undefined;

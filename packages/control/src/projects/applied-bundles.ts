@@ -11,7 +11,7 @@ type BundlePairs = NonNullable<ProjectPlanBody['appliedTrees']>;
  */
 export function appliedBundlesReplacedBy(draft: RevisionDraft): BundlePairs {
   const { snapshot, project, last, wanted } = draft;
-  // 0.5.0 has not recorded which revision it synced.
+  // A project that 0.5.0 has stored has `synced`, but no `syncedRevision`.
   const lastSync = project.synced === undefined ? 0 : (project.syncedRevision ?? Infinity);
   if (last === null || (last.restores ?? last.number) <= lastSync) return [];
 

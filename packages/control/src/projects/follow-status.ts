@@ -91,7 +91,7 @@ function changesByHand(
     unit: null,
     why: `${other.origin.by} has applied revision ${other.number}.`,
   };
-  // An older musterd did not record which revision came from a sync, so it may be this one.
+  // A stored `syncedRevision` of 0 does not say which revision came from a sync, so it may be this one.
   if (applied && project.syncedRevision !== 0) return applied;
 
   const basis = { snapshot, project, last: current, next: current };

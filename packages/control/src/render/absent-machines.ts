@@ -27,8 +27,8 @@ export function renderAbsentMachines(snapshot: ClusterSnapshot): AbsentMachineBo
 }
 
 /**
- * Like `renderAbsentMachines`, with host names. Do not use it for `/v1/machines`, where musterctl 0.1.0
- * takes each row that has a `hostname` for a present machine.
+ * Like `renderAbsentMachines`, with host names. Do not use it for `/v1/machines`, because
+ * `list-machines`, also that of 0.7.0, takes each row that has a `hostname` for a present machine.
  */
 export function renderAbsentWithHostnames(snapshot: ClusterSnapshot): AbsentMachineBody[] {
   return renderAbsentMachines(snapshot).map((each) => ({

@@ -145,7 +145,7 @@ function filesThatDiffer(recorded: unknown, current = ''): string {
   return [...new Set(lines.map((line) => line.split(':', 1)[0]))].join(' and ').slice(0, 100);
 }
 
-/** Version 0.6.0 wrote `.npmrc` into .musterignore before there was such a file. */
+/** A .musterignore that 0.6.0 has stored lists `.npmrc`, even if there was no such file yet. */
 function withholdsNpmrc(tree: FileSystemReader, directory: string, root: string): boolean {
   const scripts = tryOrNull(() => tree.list(`${directory}/scripts`));
   if (!scripts?.some(({ name }) => name === 'build-node.sh')) return false;

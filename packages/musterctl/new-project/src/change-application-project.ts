@@ -96,7 +96,7 @@ export async function updateApplicationProject(
   const pinned = readPinnedNode();
   const hasRecord = existsSync(recordPath);
   const followed = await followApplication(existing, force, terminal).catch((error: unknown) => {
-    // In a project of 0.6.0 this command has always moved the pin, whatever the application is like.
+    // A folder that 0.6.0 stored has no record. Its pin moves, whatever the application is like.
     if (hasRecord || pinned === undefined || !(error instanceof CommandFailedError)) throw error;
     return { lines: [`Warning: only Node.js is renewed: ${error.message}`], isNodeChanged: false };
   });

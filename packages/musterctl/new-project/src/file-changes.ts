@@ -73,7 +73,7 @@ export function planFileChanges(record: ProjectRecord, template: TemplateRequest
   return [...changes, ...scripts, ignore];
 }
 
-/** Returns the change that gives a folder of version 0.6.0 its .gitattributes. */
+/** Returns the change that adds .gitattributes to a folder that 0.6.0 has stored without it. */
 export function changeOfGitAttributes(): FileChange {
   const path = gitAttributesPath;
   return existsSync(path) ? { path } : created(path, gitAttributes);
@@ -156,7 +156,7 @@ function changeOfScript(path: string, text: string, record: ProjectRecord): File
   };
 }
 
-/** Only the build script of 0.6.0 creates the mount point that its unit needs. */
+/** A web unit that 0.6.0 has stored needs a mount point that only its own build script creates. */
 function mountsNextjsCache(template: TemplateRequest): boolean {
   const path = `units/${template.project}-web@.service`;
   const mounts = (text?: string | null) => /^TemporaryFileSystem=.*\.next\/cache/m.test(text ?? '');

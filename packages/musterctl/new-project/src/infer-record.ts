@@ -8,7 +8,7 @@ import type { ProjectRecord } from './project-record.ts';
 import { readWatchedInputs } from './project-record.ts';
 import type { TemplateRequest } from './stack-templates.ts';
 
-/** What `scriptChecksum` gives for the scripts of 0.6.0, the last version without a record. */
+/** What `scriptChecksum` gives for the scripts that 0.6.0 has stored in folders without a record. */
 const releasedScripts = {
   'build-nextjs.sh': '90aece9383797ce35ce4bf5484a89f7a9dc70ae37a2267c2ecefe503855a43ec',
   'build-node.sh': 'f3d9e0cc5c9d8a8d7a3699397f27cc11763f6a7c4510f41b48a87cada8a3253b',

@@ -72,7 +72,7 @@ export function hashUnits(units: UnitsFromCommit['units']): string {
   return hashJson(unpinned);
 }
 
-/** Returns the hash that 0.6.0 and earlier versions have recorded for these units. */
+/** Returns the hash that a sync of 0.6.0 or earlier has stored for these units as `synced`. */
 export function hashWithoutHints(units: UnitsFromCommit['units']): string {
   return hashUnits(units.map(({ startHint: _hint, ...unit }) => unit));
 }

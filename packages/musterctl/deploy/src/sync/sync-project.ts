@@ -184,8 +184,8 @@ async function fetchAndSync(
     if (own !== undefined) assertOwnProject(sync, own, directory.project ?? own);
     attempt.project = directory.project ?? attempt.project;
     attempt.warnings = directory.warnings ?? [];
-    // An older musterctl synced this commit without uploading files. With files it would look like a
-    // new commit, and be applied again even if a user has undone it since.
+    // The stored hash may be from a sync that uploaded no files. With files, its commit would look
+    // new, and be applied again even if a user has undone it since.
     const isUnchanged = isKnown(sync, {
       project: directory.project ?? '',
       hash: hashWithoutHints(requestedUnits(directory.units)),
@@ -277,7 +277,7 @@ async function syncChange(
 ): Promise<void> {
   const { units = [] } = read.request;
   const inputs = await read.unitsWithBuildKeys?.();
-  // A commit that an older musterctl has synced must not look new, because it may have been undone.
+  // A commit whose hash is stored without hints must not look new, because it may have been undone.
   const older = hashWithoutHints(inputs ?? units);
   const hash = isKnown(sync, { project: read.project, hash: older })
     ? older

@@ -32,7 +32,7 @@ export class UnitBuilder {
     return cluster.deployed?.get(`${stem}.service`) ?? cluster.deployed?.get(`${stem}@.service`);
   }
 
-  /** A service that 0.4.0 has deployed keeps the defaults of that version, so its unit stays the same. */
+  /** A unit that 0.4.0 has stored lacks `Defaults=`. It keeps the old defaults, or it would restart. */
   get hasNewDefaults(): boolean {
     const { deployed } = this;
     // A job's runs outlast its unit, and a new line would repeat it.
