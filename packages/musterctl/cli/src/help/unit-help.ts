@@ -145,7 +145,7 @@ export const projectHelp = {
   },
   'rollout show': {
     details:
-      'A rollout is stuck when something is left to do, and nothing is under way. For a project named history, undo, retry, show or help, you cannot leave out "show".',
+      'A rollout is stuck when something is left to do, and nothing is under way. For a project named history, undo, retry, log, wait, show or help, you cannot leave out "show".',
     examples: [['rollout show shop -o json', 'prints a rollout with its units as JSON']],
   },
   'rollout history': {
