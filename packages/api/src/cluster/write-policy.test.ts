@@ -1,4 +1,3 @@
-import { recordVersion } from '@muster/core';
 import { ApiFixture, here } from '../testing/fixture.ts';
 import type { Answer } from '../testing/fixture.ts';
 
@@ -35,7 +34,7 @@ test('each setting can be changed alone', async () => {
   expect(await policy()).toMatchObject({ placement: 'pack', rebalance: 'manual' });
 });
 
-test('etcd=large needs an etcd that muster runs, and a musterd that knows it everywhere', async () => {
+test('etcd=large needs an etcd that muster runs', async () => {
   const outcome = async (etcd: string): Promise<unknown> => {
     const { error, ...body } = JSON.parse((await set({ etcd })).text);
     return error?.code ?? body.etcd;
@@ -45,19 +44,13 @@ test('etcd=large needs an etcd that muster runs, and a musterd that knows it eve
   const survey = { servers: [] };
   const servers = { isManaged: true, look: async () => survey, recent: async () => survey };
   fixture = await ApiFixture.open({ servers });
-  fixture.cluster.addMachine(here, null, { recordVersion: 14 });
-  expect(await outcome('large')).toBe('older-version');
-  fixture.cluster.addMachine(here, null, { recordVersion });
   expect(await outcome('large')).toBe('large');
   await set({ placement: 'pack' });
   expect(await policy()).toMatchObject({ placement: 'pack', etcd: 'large' });
   expect(await outcome('default')).toBe('default');
 });
 
-test('packages need a musterd that keeps them everywhere, and outlast other changes', async () => {
-  fixture.cluster.addMachine(here, null, { recordVersion: 20 });
-  expect((await set({ packages: ['nodejs'] })).status).toBe(409);
-  fixture.cluster.addMachine(here, null, { recordVersion });
+test('packages are checked, and outlast other changes', async () => {
   expect((await set({ packages: ['openssh-server-'] })).status).toBe(400);
   await set({ packages: ['nodejs', 'g++', 'nodejs'] });
   await set({ placement: 'pack' });

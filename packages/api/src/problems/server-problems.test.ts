@@ -84,7 +84,7 @@ test.each([
 });
 
 test.each<[string, SurveyedServer]>([
-  ['an older musterd without a presence', seenServer(3, {}, { health: null })],
+  ['a server without a presence or a report', seenServer(3, {}, { health: null })],
   ['a server that needs no member', { ...reporting({ member: null }), member: null }],
   ['a server that joins', { ...dead, busy: 'joining' }],
 ])('%s is not down', async (_, server) => {

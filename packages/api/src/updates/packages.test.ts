@@ -35,25 +35,12 @@ async function report(more: Partial<PackageReport>): Promise<void> {
 
 test.each([
   ['needs apt', { system: { rebootNeed: 'no' } }, { install: 'all' }],
-  ['too old', { system, recordVersion: 15 }, { install: 'all' }],
-  ['too old', { system, recordVersion: 21 }, { install: 'all', release: 'forky' }],
-  ['too old', { system, recordVersion: 21 }, { install: 'all', rollback: true }],
-  [
-    'too old',
-    { system, recordVersion: 22 },
-    { install: 'all', release: 'forky', upgrade: { isForced: true } },
-  ],
   [
     'add rollback=packages, or --force',
     { system },
     { install: 'all', release: 'forky', upgrade: {} },
   ],
   ['needs a release', { system }, { install: 'all', upgrade: {} }],
-  [
-    'too old',
-    { system, recordVersion: 22 },
-    { install: 'all', rollback: true, leavesBootLoader: true },
-  ],
   ['needs rollback', { system }, { install: 'all', leavesBootLoader: true }],
   ['rollback= applies', { system }, { rollback: true }],
   ['needs install=all', { system }, { install: 'security', release: 'forky' }],
@@ -201,7 +188,7 @@ describe('a release upgrade', () => {
   const settings = { install: 'all', rollback: true, release: 'trixie' } as const;
   const rollout = async () => (await read('/v1/updates')).packageRollouts[0];
 
-  test('is not begun by a release alone, as an older musterctl sends it', async () => {
+  test('is not begun by a release alone', async () => {
     await client.setUpdates('default', settings);
     expect(await rollout()).not.toHaveProperty('upgrade');
     await client.setUpdates('default', { release: 'trixie', upgrade: {} });

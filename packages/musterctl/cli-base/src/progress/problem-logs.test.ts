@@ -1,3 +1,4 @@
+import type { JournalOptions } from '@muster/client';
 import { clusterProblemLines } from '../output/problem-lines.ts';
 import { fetchProblemLogs } from './problem-logs.ts';
 
@@ -11,8 +12,8 @@ const entry = (ms: number, id: string, MESSAGE: string): Buffer => {
   return Buffer.from(`${JSON.stringify({ ...run, _COMM: 'dump', MESSAGE })}\n`);
 };
 
-async function* journal(): AsyncGenerator<Uint8Array> {
-  yield entry(1000, 'b'.repeat(32), 'an earlier run');
+async function* journal(_unit: string, { invocation }: JournalOptions): AsyncGenerator<Uint8Array> {
+  if (invocation !== invocationId) yield entry(1000, 'b'.repeat(32), 'an earlier run');
   yield entry(2001, invocationId, 'wrong password\u001b[2J');
 }
 

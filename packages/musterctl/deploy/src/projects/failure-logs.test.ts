@@ -21,6 +21,7 @@ function stuck(state: 'done' | 'failed'): RolloutBody {
     why: `web@1.service: ${reason}`,
     stuckAt: { code: 'failed', unit: 'web@1.service' },
     since: null,
+    synced: null,
     completed: [2],
     units: [
       { ...(state === 'done' ? row : {}), ...first, state: 'failed', failure },
@@ -40,8 +41,12 @@ const entry = (MESSAGE: unknown, more = {}): object => ({
 
 function journalOf(entries: readonly object[]): Pick<ApiClient, 'journal'> {
   return {
-    async *journal() {
-      for (const each of entries) yield Buffer.from(`${JSON.stringify(each)}\n`);
+    async *journal(_unit, { invocation }) {
+      for (const each of entries) {
+        const isOfRun =
+          '_SYSTEMD_INVOCATION_ID' in each && each._SYSTEMD_INVOCATION_ID === invocation;
+        if (isOfRun || invocation === undefined) yield Buffer.from(`${JSON.stringify(each)}\n`);
+      }
     },
   };
 }

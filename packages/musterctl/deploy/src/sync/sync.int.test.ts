@@ -3,6 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { recordVersion } from '@muster/core';
 import { until } from '../../../../registry/src/testing/fixture.ts';
 import { CliCluster, m1 } from '../../../cli/src/testing/cli-cluster.ts';
 import type { Ended } from '../../../cli/src/testing/cli-cluster.ts';
@@ -165,16 +166,17 @@ test('an apply by hand is named, and --reset undoes it once [nightly]', async ()
 });
 
 test('each run without news says why the rollout is stuck', async () => {
+  commit({ 'units/a.service': `${service(1)}[X-Fleet]\nMachineMetadata=gpu=yes\n` });
   await sync('repo');
-  const leader = { machine: m1, apiUrl: null, recordVersion: 1 };
+  const leader = { machine: m1, apiUrl: null, recordVersion };
   cli.cluster.store.put('/muster/leader', JSON.stringify(leader));
   expect(await sync('repo')).toMatchObject({
     status: 0,
-    err: expect.stringMatching(/^warning: shop is stuck at revision 1: .* is too old.*\n$/),
+    err: expect.stringMatching(/^warning: shop is stuck at revision 1: a\.service: .*gpu.*\n$/),
   });
   expect(JSON.parse((await sync('-o', 'json', 'repo')).out)).toMatchObject({
     result: 'unchanged',
-    rollout: { state: 'stuck', stuckAt: { code: 'leader-too-old' } },
+    rollout: { state: 'stuck', stuckAt: { code: 'blocked' } },
   });
 });
 

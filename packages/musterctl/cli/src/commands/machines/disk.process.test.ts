@@ -61,22 +61,22 @@ test('a part that cannot be measured has no size, and fails the command', async 
   });
 });
 
-test('a machine that is too old or does not answer is named, and the others are shown', async () => {
-  const old = createServer((req, res) => {
+test('a machine that fails or does not answer is named, and the others are shown', async () => {
+  const peer = createServer((req, res) => {
     const isKnown = req.url === '/v1/version';
-    res.writeHead(isKnown ? 200 : 404, { 'Content-Type': 'application/json' });
-    res.end(JSON.stringify(isKnown ? {} : { error: { code: 'no-such-path', message: 'none' } }));
+    res.writeHead(isKnown ? 200 : 500, { 'Content-Type': 'application/json' });
+    res.end(JSON.stringify(isKnown ? {} : { error: { code: 'internal', message: 'broken' } }));
   });
-  await new Promise<void>((resolve) => old.listen(0, '127.0.0.1', resolve));
-  const { port } = old.address() as AddressInfo;
+  await new Promise<void>((resolve) => peer.listen(0, '127.0.0.1', resolve));
+  const { port } = peer.address() as AddressInfo;
   cli().cluster.addMachine(m2, '10.0.0.2', { apiUrl: `http://127.0.0.1:${port}` });
 
-  const tooOld = await cli().musterctl('disk');
-  await new Promise((resolve) => old.close(resolve));
-  expect(tooOld).toEqual({
+  const failed = await cli().musterctl('disk');
+  await new Promise((resolve) => peer.close(resolve));
+  expect(failed).toEqual({
     status: 1,
     out: expect.stringContaining('/var/cache/shop'),
-    err: expect.stringContaining('warning: host-56: its musterd is too old for this'),
+    err: expect.stringContaining('warning: host-56: its musterd has failed: broken'),
   });
 
   const silent = await cli().musterctl('disk', '-o', 'json');

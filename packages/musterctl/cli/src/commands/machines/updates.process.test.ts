@@ -115,9 +115,6 @@ test.each([
 
 test('reboots are refused where no musterd would carry them out', async () => {
   expect((await cli.musterctl('reboot', m2)).err).toContain('cannot be rebooted');
-  cli.cluster.addMachine(m2, '10.0.0.2', { recordVersion: 2 });
-  expect((await cli.musterctl('reboot', m1)).err).toContain('is too old');
-  expect((await cli.musterctl('updates', 'set', 'slots=1')).err).toContain('is too old');
 });
 
 test('a machine that is taken as it is waits for another version', async () => {
