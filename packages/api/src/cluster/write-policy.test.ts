@@ -1,4 +1,4 @@
-import { ApiFixture, here } from '../testing/fixture.ts';
+import { ApiFixture } from '../testing/fixture.ts';
 import type { Answer } from '../testing/fixture.ts';
 
 let fixture: ApiFixture;

@@ -57,7 +57,7 @@ test.each([
 describe("another unit's directories", () => {
   function match(saved: string[], own: string[]): string[] {
     const inLib = (name: string): string => `/var/lib/${name}`;
-    const units = { units: [], launched: [], loaded: [], sticky: [] };
+    const units = { units: [], launched: [], loaded: [], sticky: [], finishedJobs: [] };
     const data = { directories: own.map(inLib), omitted: [], images: [], restoreCommand: 'load' };
     const plan: DataRestorePlanBody = { machine: 'a', from: null, ...units, ...data };
     const wish = {

@@ -108,7 +108,7 @@ export const tokenInfoResponse = namedObject('Token', {
 export const newTokenResponse = Type.Object({
   ...tokenInfoResponse.properties,
   token: Type.String({ description: 'It is not stored, and cannot be shown again.' }),
-  servers,
+  servers: Type.Optional(servers),
 });
 
 export const tokensResponse = Type.Object({ tokens: Type.Array(tokenInfoResponse) });

@@ -108,5 +108,5 @@ export const limitsWrittenResponse = Type.Object({
 
 export const previewRemovedResponse = Type.Object({
   project: Type.String(),
-  existed: Type.Boolean({ description: 'False if there was no such preview.' }),
+  existed: Type.Optional(Type.Boolean({ description: 'False if there was no such preview.' })),
 });

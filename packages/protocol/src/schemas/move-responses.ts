@@ -8,7 +8,6 @@ import {
   nullableObject,
   nullableString,
   objectList,
-  optionalBoolean,
   optionalString,
   optionalStringList,
   optionalTrue,

@@ -1,7 +1,7 @@
 import { drainPlanLines } from './drain-lines.ts';
 
 test('a dry run says when a finished job will run again', () => {
-  const job = { order: null, runsAgain: true } as const;
+  const job = { order: null, runsAgain: true, isLeftRunning: false } as const;
   const units = [
     { ...job, unit: 'a.service', type: 'goes', to: 'm2', reason: null },
     { ...job, unit: 'b.service', type: 'stays', to: null, reason: 'it has finished its work' },

@@ -24,6 +24,7 @@ const state = (
 ): UnitStatesBody['states'][number] => ({
   unit: name,
   machine,
+  condition: activeState === 'active' ? 'up' : 'changing',
   loadState: 'loaded',
   activeState,
   subState: '',
@@ -62,8 +63,13 @@ test('the other instances are counted by state, with a reason for a pending one'
     state('other.service', 'm9', 'failed'),
   ];
   const pending = [
-    { unit: 'web@6.service', machine: null, reason: 'no machine can take it' },
-    { unit: 'x.service', machine: null, reason: 'else' },
+    {
+      unit: 'web@6.service',
+      machine: null,
+      code: 'refused' as const,
+      reason: 'no machine can take it',
+    },
+    { unit: 'x.service', machine: null, code: 'refused' as const, reason: 'else' },
   ];
   expect(line(units, states, pending)).toBe(
     'web@.service: 1 of 6 instances are active, on 1 machine; 2 failed; 1 pending (no machine can take it); 2 not active; 1 inactive as asked',

@@ -66,7 +66,7 @@ describe('the warning about a VOLUME without a mount', () => {
     const terminal = { printError: (line: string) => void lines.push(line) };
     const problems = async () => {
       if (!isReadable) throw new Error('no answer');
-      return { revision: 1, total: 3, causes };
+      return { revision: 1, total: 3, causes, notSetUp: [] };
     };
     await printUnkeptVolumeWarnings(terminal, { problems }, [{ name: 'db.service', file }]);
     expect(lines).toEqual(expected);

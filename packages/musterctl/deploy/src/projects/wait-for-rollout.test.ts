@@ -15,6 +15,7 @@ const rolling: RolloutBody = {
   state: 'rolling',
   why: null,
   since: null,
+  synced: null,
   completed: [1],
   units: [],
 };

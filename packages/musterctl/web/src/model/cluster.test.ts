@@ -92,6 +92,7 @@ test('a rebalance and a rollout are under way until they fail or are stuck', asy
     restores: null,
     why: 'web@1',
     since: 1,
+    synced: null,
   };
   const going = await read({
     summary: { ...summary, rebalance },

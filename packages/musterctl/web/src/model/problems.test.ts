@@ -26,7 +26,6 @@ test('a mark is green only if the thing is on, and musterd can have no problem w
   expect(reportedHealth(listOf(problem('late')), true, matches).status).toBe('failed');
   expect(reportedHealth(listOf(), false, matches).status).toBe('idle');
   expect(reportedHealth({ causes: [], total: 1 }, true, matches).status).toBe('idle');
-  expect(reportedHealth(null, true, matches).status).toBe('idle');
 });
 
 test.each([
@@ -77,7 +76,10 @@ function judgeMachine(change: Partial<Rollout>, keptBack: string[] = [], problem
   const group = { name: 'default' } as OsUpdatesBody['groups'][number];
   return machineUpdates(
     { id: 'm', presence: 'present', update },
-    { updates: { groups: [group], machines: [update], packageRollouts: [rollout] }, problems },
+    {
+      updates: { groups: [group], machines: [update], packageRollouts: [rollout] },
+      problems: { ...problems, notSetUp: [] },
+    },
   );
 }
 

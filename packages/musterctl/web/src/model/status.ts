@@ -1,12 +1,11 @@
 import type { Condition } from '@muster/core';
 import {
   healthCheckNote,
-  conditionOf,
   explainFailure,
   keptCopyNote,
   needsAttention,
 } from '@muster/core/browser';
-import type { RoutesBody, UnitBody, UnitStateBody } from '@muster/protocol';
+import type { RoutesBody, UnitStateBody } from '@muster/protocol';
 
 /** The display statuses, worst first. `pending` means that no machine can take the unit. */
 export const statusesWorstFirst = [

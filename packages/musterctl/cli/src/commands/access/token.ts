@@ -95,7 +95,7 @@ async function create(
     ...(valid === undefined ? {} : { validSeconds: valid }),
   };
   const created = await connect().createToken(request);
-  const { token, expiresAt, servers } = created;
+  const { token, expiresAt, servers = [] } = created;
   const hosts = servers.map((url) => new URL(url).host.replace(new RegExp(`:${apiPort}$`), ''));
   const [verb, who] = name === undefined ? ['join', `each new ${role}`] : ['login', name];
   const [tunnel] = verb === 'login' ? (chosenLogin(options, environment)?.tunnels ?? []) : [];
