@@ -424,7 +424,7 @@ describe('machines', () => {
           metadata: { region: 'us', rack: '7' },
         }),
       ),
-      `machine-changed: machine ${name}: address 10.0.0.1 (was none), API https://10.0.0.1:1 (was none), version 0.2.0 (was 0.1.0), CPUs 4 (was 2), memory 2048 MiB (was 1024 MiB), disk no longer set, rack=7, region=us (was eu)`,
+      `machine-changed: machine ${name}: address 10.0.0.1 (was none), API https://10.0.0.1:1 (was none), version 0.2.0 (was 0.1.0), CPUs 4 (was 2), memory 2048 MiB (was 1024 MiB), for units 4 CPUs, 2G of memory (was 2 CPUs, 1G of memory), disk no longer set, rack=7, region=us (was eu)`,
     ],
     [
       'its musterd is stopped',
