@@ -8,8 +8,8 @@ const cancelMs = 4000;
 
 /**
  * Starts a build or attaches to it, on the server that drives it. That is the leader for a new build,
- * so that the next request finds it through any server. If the leader is absent, unreachable or too
- * old, this server drives it.
+ * so that the next request finds it through any server. If the leader is absent or unreachable,
+ * this server drives it.
  * @param context - must be the very object that the handler was given
  */
 export async function* followBuild(
@@ -60,7 +60,7 @@ export async function cancelBuilds(
   const asking = [...(await findDriverUrls(context))].map(async ([machine, url]) => {
     try {
       const answer = await (await context.peers(machine, url)).cancelLocalBuilds(local, signal);
-      canceled += answer?.canceled ?? 0;
+      canceled += answer.canceled;
     } catch {
       unreachable.push(machine);
     }
