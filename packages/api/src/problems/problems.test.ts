@@ -78,16 +78,13 @@ describe('machines', () => {
     expect(await problems()).toMatchObject([{ code: 'disk-low', machines: [idOf(1)] }]);
   });
 
-  test('a short disk names its largest part, and the command unless the machine is too old', async () => {
-    const short = { isBelowDiskReserve: true, largestDiskPart: 'Caches are largest.' } as const;
-    made.setMachine(1, { ...short, recordVersion: 24 });
-    made.setMachine(2, { isBelowDiskReserve: true, recordVersion: 23 });
+  test('a short disk names its largest part, and the command', async () => {
+    made.setMachine(1, { isBelowDiskReserve: true, largestDiskPart: 'Caches are largest.' });
     expect(await problems()).toMatchObject([
       {
         why: expect.stringContaining('Caches are largest.'),
         remedy: expect.stringContaining('musterctl disk '),
       },
-      { remedy: expect.not.stringContaining('musterctl disk') },
     ]);
   });
 
@@ -346,11 +343,6 @@ describe('changes', () => {
         why: '1/FAILURE: its program ended with an error\nThe rollout of shop is stuck at revision 1.',
         project: 'shop',
       },
-    ]);
-    made.report('shop.service');
-    made.setMachine(0, { recordVersion: 1 });
-    expect(await problems()).toMatchObject([
-      { code: 'rollout-stuck', title: 'The rollout of shop is stuck at revision 1' },
     ]);
   });
 

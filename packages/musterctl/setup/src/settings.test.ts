@@ -48,18 +48,9 @@ test('unattended-upgrades is turned off only after muster has taken over', async
     'b turn-off-unattended-upgrades',
   ]);
   expect(await setUp({ updateWindow }, { failing: 'updates' })).toMatchObject({
-    calls: [`${set} rollback=packages`, set],
+    calls: [`${set} rollback=packages`],
     failures: ['OS updates: refused'],
   });
-});
-
-test('a cluster that is too old for rollback=packages still gets its updates', async () => {
-  const { calls, failures, lines } = await setUp(
-    { updateWindow },
-    { failing: 'rollback=packages' },
-  );
-  expect([calls[1], failures]).toEqual([expect.stringMatching(/soak=12h$/), []]);
-  expect(lines).toContain('  The rollback could not be turned on: refused');
 });
 
 test('the plan names what unattended-upgrades has excluded', async () => {

@@ -79,16 +79,12 @@ function encryptionChange(server: Host, { extendsEncryption }: WantedSettings): 
   };
 }
 
-/** An older machine that setup has not upgraded keeps the port open, which is no failure. */
 function etcdPortChange(server: Host): SettingChange {
   const args = ['cluster', 'set', 'firewall-etcd=closed'];
   return {
     name: 'the firewall',
-    text: "close etcd's port 7451. Adding hosts then needs the new musterctl, and outside clients of etcd need firewall-allow=",
-    apply: (onLine) =>
-      server
-        .change('musterctl', { args, onLine })
-        .catch((error: unknown) => onLine(`Port 7451 stays open for now: ${messageOf(error)}`)),
+    text: "close etcd's port 7451. Outside clients of etcd then need firewall-allow=",
+    apply: (onLine) => server.change('musterctl', { args, onLine }),
   };
 }
 
