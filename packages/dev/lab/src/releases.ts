@@ -6,6 +6,9 @@ import type { Lab } from './lab.ts';
 
 const repository = resolve(__dirname, '../../../..');
 
+/** The commit of 0.7.0, the only other release that runs beside this checkout. */
+export const previousCommit = '6898ae91a';
+
 /** The directory with the build of this checkout. */
 export const currentBuild = resolve(repository, 'dist');
 

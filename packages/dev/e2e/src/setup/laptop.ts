@@ -5,9 +5,14 @@ import { homedir } from 'node:os';
 import { createInterface } from 'node:readline';
 import { stripVTControlCharacters } from 'node:util';
 import { quote } from '@muster/lab/cluster';
+import { longLease } from '@muster/lab/lab';
 import type { Lab, Ran, UpOptions } from '@muster/lab/lab';
 import { repository, sh, version } from '@muster/lab/packages';
 import { mirrorDebian } from '../packaging/debian-mirror.ts';
+
+/** Gives a host the lease of `longLease`, before `setup` installs muster there. */
+export const configureLongLease = `mkdir -p /etc/muster
+  echo 'machine: { ttl: ${longLease.env.MUSTER_MACHINE_TTL} }' >/etc/muster/musterd.yaml`;
 
 const asNobody = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups', 'env', '-i'];
 
