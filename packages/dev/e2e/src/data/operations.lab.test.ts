@@ -1,13 +1,13 @@
 // suite: nightly
 // lab: 200 s
-// needs: root:podman commit:58d4c967
+// needs: root:podman commit:6898ae91a
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { Cluster } from '@muster/lab/cluster';
 import { putFiles } from '@muster/lab/fixtures/podman-cluster';
 import { Lab, testLabName, untilText } from '@muster/lab/lab';
-import { buildOf, currentBuild, makeLeader } from '@muster/lab/releases';
+import { buildOf, currentBuild, makeLeader, previousCommit } from '@muster/lab/releases';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 
 jest.setTimeout(600_000);
@@ -15,7 +15,7 @@ jest.setTimeout(600_000);
 const lab = new Lab(testLabName('dop'));
 const test = sequenceIn(lab);
 let cluster: Cluster;
-/** The directory with the programs of 0.4.0. */
+/** The directory with the programs of 0.7.0. */
 let release: string;
 /** The data are on machine 1 or 2. Machine 3 only leads. */
 let pin = 1;
@@ -75,12 +75,26 @@ async function expectWholeOn(machine: number): Promise<void> {
   expect(await ctl('status')).not.toContain('unfinished');
 }
 
+/** The leader cannot call machine 1 without its TCP listener, so musterctl then does the work. */
+async function setTcpListener(state: 'on' | 'off'): Promise<void> {
+  const edit = state === 'on' ? '/tcp:/s/^#//' : '/tcp:/s/^/#/';
+  await lab.sh(1, `sed -i '${edit}' /etc/muster/musterd.yaml && systemctl restart musterd`);
+  await makeLeader(cluster, 3, [1, 2, 3]);
+}
+
+/** Lets the musterctl of 0.7.0 begin the work itself, and kills it. */
+async function leaveUnfinished(args: string, killAt: string): Promise<void> {
+  await setTcpListener('off');
+  expect((await run(release, args, killAt)).errors).toContain('keep musterctl running');
+  await setTcpListener('on');
+}
+
 const damage = (): Promise<string> => lab.sh(pin, 'echo damaged >/var/lib/db/note');
 const untilStatus = (how: string) => untilText(() => ctl('data status'), new RegExp(how));
 
 beforeAll(async () => {
-  release = await buildOf('58d4c967');
-  cluster = await Cluster.up(3, { system: 'podman', storage: true, binds: [release] }, lab);
+  release = await buildOf(previousCommit);
+  cluster = await Cluster.up(3, { system: 'podman', storage: true }, lab);
   await putFiles(lab, 1, files);
   for (const machine of [2, 3]) await ctl(`cordon ${cluster.at(machine).id}`);
   await ctl('credential set shop-backup.env backup.env');
@@ -91,7 +105,7 @@ beforeAll(async () => {
 });
 afterAll(() => lab.down());
 
-describe('with 0.4.0', () => {
+describe('with 0.7.0', () => {
   test('its musterctl still moves and restores', async () => {
     expect(await run(release, move())).toMatchObject({ status: 0 });
     await expectWholeOn(other());
@@ -101,34 +115,31 @@ describe('with 0.4.0', () => {
   });
 
   test('the cluster finishes what its musterctl has left', async () => {
-    await run(release, move(), 'Verifying');
+    await leaveUnfinished(move(), 'Verifying');
     expect(await ctl(move())).not.toContain('keep musterctl running');
     await expectWholeOn(other());
-    await run(release, `${restore} --empty`, 'The old data');
+    await leaveUnfinished(`${restore} --empty`, 'The old data');
     await expect(ctl(restore)).rejects.toThrow('an empty start is unfinished');
     const [{ id }] = JSON.parse(await ctl('data list db -o json'));
     await ctl(`${restore} --snapshot ${id}`);
     await expectWholeOn(pin);
   });
 
-  test('musterctl does the work while a machine runs it, and each finishes that of the other', async () => {
-    const program = '/opt/muster/musterd.cjs';
-    await lab.sh(3, `mount --bind ${release}/musterd.cjs ${program} && systemctl restart musterd`);
-    await cluster.settled();
+  test('musterctl does the work without a TCP listener, and each release finishes that of the other', async () => {
+    await setTcpListener('off');
     expect((await run(currentBuild, move(), 'Verifying')).errors).toContain(
       'keep musterctl running',
     );
     expect(await run(release, move())).toMatchObject({ status: 0 });
     await expectWholeOn(other());
     await run(release, move(), 'Verifying');
-    await lab.sh(3, `musterctl ${move()}`);
+    await ctl(move());
     await expectWholeOn(other());
     await damage();
     await run(currentBuild, restore, 'The old data');
     expect(await ctl(restore)).toContain('keep musterctl running');
     await expectWholeOn(pin);
-    await lab.sh(3, `umount ${program} && systemctl restart musterd`);
-    await cluster.settled();
+    await setTcpListener('on');
   });
 });
 
@@ -136,8 +147,7 @@ describe('interruptions', () => {
   test('a move keeps other commands away, and can be canceled without its musterctl', async () => {
     await whileStopping(move(), async () => {
       const refusal = 'a move of its data is unfinished';
-      for (const args of [move(), restore])
-        expect((await run(release, args)).errors).toContain(refusal);
+      expect((await run(release, restore)).errors).toContain(refusal);
       await expect(ctl(`move --yes db ${cluster.at(other()).name}`)).rejects.toThrow(refusal);
       expect(await ctl('data cancel db')).toContain('is canceled');
     });

@@ -1,15 +1,14 @@
 // lab: 300 s
-// needs: root:podman deb release:e52583ee
+// needs: root:podman deb
 // suite: nightly
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import type { Running } from '@muster/lab/cluster';
 import { portsOpenToOutsider } from '@muster/lab/fixtures/outsider';
 import { Lab, untilText } from '@muster/lab/lab';
-import { buildOf, currentBuild } from '@muster/lab/releases';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 
-// Three servers and a worker with default leases, which begin with 0.5.0.
+// Three servers and a worker with default leases.
 
 jest.setTimeout(900_000);
 
@@ -31,11 +30,6 @@ async function etcdPortsOpen(addresses = servers.map((each) => cluster.at(each).
   return (await Promise.all(open)).flat();
 }
 
-async function upgrade(machine: number): Promise<void> {
-  await lab.sh(machine, `dpkg --install ${currentBuild}/muster.deb`);
-  await cluster.settled();
-}
-
 /** A unit that starts on the worker shows that it reaches etcd, and has looked at its units. */
 async function expectNoRestart(): Promise<void> {
   await cluster.launch([sleeper('probe.service', `MachineID=${cluster.at(worker).id}`)]);
@@ -55,21 +49,13 @@ function putBehindNat(address: string): Promise<string> {
 
 afterAll(() => lab.down());
 
-test('an upgrade from 0.5.0 leaves the port open, until it is closed', async () => {
-  const old = await buildOf('e52583ee', '--deb');
-  await lab.package();
-  const options = { servers: 3, dist: old, binds: [currentBuild], system: 'podman' } as const;
-  cluster = await Cluster.up(4, options, lab);
+test('the port is closed in a running cluster, and no unit restarts', async () => {
+  cluster = await Cluster.up(4, { servers: 3, system: 'podman' }, lab);
   await admin('cluster set firewall=on');
+  await admin('cluster set firewall-etcd=open');
   await cluster.launch(units.map((name) => sleeper(name)));
   before = await cluster.running(units);
 
-  for (const server of servers) await upgrade(server);
-  expect(await lab.try(1, 'musterctl cluster set firewall-etcd=closed')).toMatchObject({
-    status: 1,
-    stderr: expect.stringContaining('too old'),
-  });
-  await upgrade(worker);
   expect(await etcdPortsOpen()).toEqual([7451, 7451, 7451]);
   expect(await admin('cluster checklist')).toContain('musterctl cluster set firewall-etcd=closed');
 

@@ -1,11 +1,10 @@
-// needs: lab deb root:bare-trixie release:e3ac9b08
+// needs: lab deb root:bare-trixie
 // oxlint-disable jest/no-standalone-expect -- The linter does not know the `test` of sequenceIn.
 import { Cluster, sleeper } from '@muster/lab/cluster';
 import { Lab, untilText } from '@muster/lab/lab';
-import { buildOf, currentBuild } from '@muster/lab/releases';
 import { sequenceIn } from '@muster/lab/testing/sequence';
 
-// The etcd of a cluster of the last release gets new settings, which takes too long for each commit.
+// The etcd of a running cluster gets new settings, which takes too long for each commit.
 
 jest.setTimeout(300_000);
 
@@ -31,20 +30,12 @@ async function expectInTurns(variables: RegExp, act: () => Promise<unknown>): Pr
 
 afterAll(() => lab.down());
 
-test('after an upgrade, all members get the election timeout, and no unit restarts', async () => {
-  const dist = await buildOf('e3ac9b08', '--deb');
-  await lab.package();
-  cluster = await Cluster.up(3, { servers: 3, dist, binds: [dist, currentBuild] }, lab);
+test('etcd=large reaches all members, and no unit restarts', async () => {
+  cluster = await Cluster.up(3, { servers: 3 }, lab);
   await cluster.launch(
     names.map((name, i) => sleeper(name, `MachineID=${cluster.at(i + 1).id}\nOnPartition=stop`)),
   );
-  expect(await lab.sh(1, environment)).not.toContain('ELECTION');
-  await expectInTurns(/^ETCD_ELECTION_TIMEOUT=600$/m, async () => {
-    for (const server of servers) await lab.sh(server, `dpkg --install ${currentBuild}/muster.deb`);
-  });
-});
-
-test('etcd=large reaches all members, and no unit restarts', async () => {
+  expect(await lab.sh(1, environment)).toMatch(/^ETCD_ELECTION_TIMEOUT=600$/m);
   await expectInTurns(large, async () => {
     expect(await lab.sh(1, 'musterctl cluster set etcd=large')).toMatch(
       /etcd=large \(set by .*\n.*one at a time/,

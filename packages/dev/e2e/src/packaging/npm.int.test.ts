@@ -1,7 +1,8 @@
-// needs: libdeflate commit:8d2aef9dd
+// needs: libdeflate commit:6898ae91a
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { builds, repository, sh, version } from '@muster/lab/packages';
+import { previousCommit } from '@muster/lab/releases';
 import { deadLinksBelow } from './shipped-manual.ts';
 
 jest.setTimeout(300_000);
@@ -29,9 +30,11 @@ const [fromCheckout = '', fromUrl = ''] = readFileSync(`${repository}/README.md`
 const inScratch = (line: string) => line.replace('~/.local', `${scratch}/prefix`);
 const trust = 'NODE_EXTRA_CA_CERTS=$TEST_CA_CERTS';
 
-// The workspaces were moved after 0.6.0, so its node_modules cannot build a later commit.
-test("the README's line upgrades a checkout that has installed 0.6.0 [nightly]", async () => {
-  await sh(`git clone -q '${repository}' clone && git -C clone checkout -q 8d2aef9dd`, scratch);
+test("the README's line upgrades a checkout that has installed 0.7.0 [nightly]", async () => {
+  await sh(
+    `git clone -q '${repository}' clone && git -C clone checkout -q ${previousCommit}`,
+    scratch,
+  );
   const installCheckout = () =>
     sh(`export ${trust}; ${inScratch(fromCheckout)}`, `${scratch}/clone`);
   await installCheckout();

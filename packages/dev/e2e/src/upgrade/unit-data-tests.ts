@@ -49,12 +49,21 @@ async function beginRestores(lab: Lab): Promise<void> {
   await untilText(() => sh('musterctl data status'), /Running RestoreCommand=/);
 }
 
+interface UpgradeOptions {
+  /** Whether the release knows `data undo`, so that it also runs restores. */
+  readonly hasUndo?: boolean;
+  /** The commits of the releases that the machine installs on its way. */
+  readonly through?: readonly string[];
+}
+
 /**
  * Declares tests in which a release runs units with data, and the machine is then upgraded.
  * @param commit - the commit of the release
- * @param hasUndo - whether the release knows `data undo`, so that it also runs restores
  */
-export function testUnitDataUpgradeFrom(commit: string, { hasUndo = false } = {}): void {
+export function testUnitDataUpgradeFrom(
+  commit: string,
+  { hasUndo = false, through = [] }: UpgradeOptions,
+): void {
   const lab = new Lab(testLabName(`upd${commit.slice(0, 2)}`));
   const sh = (command: string): Promise<string> => lab.sh(1, command);
 
@@ -63,7 +72,11 @@ export function testUnitDataUpgradeFrom(commit: string, { hasUndo = false } = {}
   test('backups, disk images and the lease guard of the release go on with the new scripts', async () => {
     const release = await buildOf(commit, '--deb');
     await lab.package();
-    const options = { ...longLease, servers: 1, dist: release, binds: [release, currentBuild] };
+    const later = [
+      ...(await Promise.all(through.map((each) => buildOf(each, '--deb')))),
+      currentBuild,
+    ];
+    const options = { ...longLease, servers: 1, dist: release, binds: [release, ...later] };
     const cluster = await Cluster.up(1, { ...options, system: 'podman', storage: true }, lab);
     await putFiles(lab, 1, files);
     await sh('musterctl credential set shop-backup.env </srv/backup.env');
@@ -75,12 +88,15 @@ export function testUnitDataUpgradeFrom(commit: string, { hasUndo = false } = {}
     const before = await invocations();
     expect(before.match(/\w+/g)).toHaveLength(3);
 
-    const oldBuild = await runningBuild(lab, 1);
-    await sh(`dpkg --install ${currentBuild}/muster.deb && rm -f /srv/hold`);
-    await cluster.settled();
-    expect(await runningBuild(lab, 1)).not.toBe(oldBuild);
-    // When this unit runs, the new agent has looked at all the others.
-    await cluster.launch([sleeper('probe.service', 'OnPartition=stop')]);
+    for (const build of later) {
+      const oldBuild = await runningBuild(lab, 1);
+      await sh(`dpkg --install ${build}/muster.deb && rm -f /srv/hold`);
+      await cluster.settled();
+      expect(await runningBuild(lab, 1)).not.toBe(oldBuild);
+      // When this unit runs, the new agent has looked at all the others.
+      await cluster.launch([sleeper('probe.service', 'OnPartition=stop')]);
+      await cluster.destroy(['probe.service']);
+    }
     for (const script of ['/run/muster-data/backup', '$(find /run/muster* -name lease-guard)'])
       await untilText(() => sh(`head -n 1 ${script} </dev/null`), /shellcheck/);
 
