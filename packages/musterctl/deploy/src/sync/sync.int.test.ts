@@ -166,8 +166,17 @@ test('an apply by hand is named, and --reset undoes it once [nightly]', async ()
 });
 
 test('each run without news says why the rollout is stuck', async () => {
+  cli.cluster.behaviour = () => 'is-unplaced';
   commit({ 'units/a.service': `${service(1)}[X-Fleet]\nMachineMetadata=gpu=yes\n` });
   await sync('repo');
+  // This cluster has no leader that would write the revision's unit.
+  const { projectRevisions, files } = (await cli.cluster.units.cluster()).snapshot();
+  const hash = projectRevisions.get('shop')?.get(1)?.units.get('a.service')?.hash ?? '';
+  const owner = { origin: { by: 'ci' }, project: { name: 'shop', revision: 1 } };
+  const set = { ...owner, hash, file: files.get(hash) ?? '', restarts: 0 };
+  await cli.cluster.units.write([
+    { name: 'a.service', expect: 0, set: { ...set, desiredState: 'launched' } },
+  ]);
   const leader = { machine: m1, apiUrl: null, recordVersion };
   cli.cluster.store.put('/muster/leader', JSON.stringify(leader));
   expect(await sync('repo')).toMatchObject({

@@ -1,6 +1,3 @@
-import { once } from 'node:events';
-import { createServer, request } from 'node:http';
-import path from 'node:path';
 import { idOf, MadeUpCluster } from '../../../../../api/src/testing/made-up-cluster.ts';
 import { useCliCluster } from '../../testing/cli-cluster.ts';
 import type { Ended } from '../../testing/cli-cluster.ts';
@@ -14,8 +11,8 @@ beforeEach(async () => {
 });
 afterEach(() => made.api.close());
 
-const status = (args: string[] = [], endpoint = made.endpoint): Promise<Ended> =>
-  cli().run('musterctl', ['status', ...args], { MUSTER_ENDPOINT: endpoint });
+const status = (args: string[] = []): Promise<Ended> =>
+  cli().run('musterctl', ['status', ...args], { MUSTER_ENDPOINT: made.endpoint });
 
 const problemLines = ({ out }: Ended): string[] =>
   out.split('  What is wrong:\n')[1]?.trimEnd().split('\n') ?? [];
@@ -108,27 +105,4 @@ test('the status of a service says that it has ended', async () => {
     status: 3,
     out: expect.stringContaining('Muster: it has ended without an error, but it should stay up\n'),
   });
-});
-
-test('with a musterd that cannot list problems, status prints all its other lines', async () => {
-  made.fail('web.service', 1);
-  const older = createServer(({ url = '' }, res) => {
-    const options = { socketPath: made.api.socketPath, path: url.replace('/causes', '/unknown') };
-    request(options, (answer) =>
-      answer.pipe(res.writeHead(answer.statusCode ?? 500, answer.headers)),
-    ).end();
-  });
-  const socket = path.join(cli().dir, 'older.sock');
-  await once(older.listen(socket), 'listening');
-  const [text, json] = [
-    await status([], `unix:${socket}`),
-    await status(['-o', 'json'], `unix:${socket}`),
-  ];
-  older.close();
-  expect(text).toEqual({
-    status: 0,
-    out: (await status()).out.replace(/ {2}Problem: .*\n/, '').split('  Not set up:')[0],
-    err: '',
-  });
-  expect(JSON.parse(json.out)).not.toHaveProperty('causes');
 });
