@@ -94,6 +94,8 @@ test('a machine that appears during the backup holds the step up', async () => {
 });
 
 const assignment = {
+  unit: 'a.service',
+  machine: second,
   hash: hashOf('a'),
   desiredState: 'launched',
   restarts: 0,

@@ -36,7 +36,7 @@ export const clusterOperations = defineOperations({
     },
     PATCH: {
       summary: 'Changes the given settings of the cluster.',
-      errors: ['conflict', 'older-version', 'own-etcd', 'store-full'],
+      errors: ['conflict', 'own-etcd', 'store-full'],
       handle: async (exchange, context) => {
         const patch = await readValidJson(exchange, schedulerPolicyPatch);
         if (patch.etcd === 'large' && context.servers?.isManaged !== true) {
