@@ -4,7 +4,6 @@ import { productSources } from './sources.ts';
 type Exceptions = Readonly<Record<string, readonly [lines: number, why: string]>>;
 
 const fallback: Exceptions = {
-  'registry/records/state-codec.ts': [1, 'older agents report a problem without a code'],
 };
 
 /** The text is not one of muster's sentences, and no code comes with it. */
