@@ -3,9 +3,6 @@ import { productSources } from './sources.ts';
 /** A file, as PACKAGE/PATH without `src` → how many of its lines may parse text, and why. */
 type Exceptions = Readonly<Record<string, readonly [lines: number, why: string]>>;
 
-const fallback: Exceptions = {
-};
-
 /** The text is not one of muster's sentences, and no code comes with it. */
 const otherTexts: Exceptions = {
   'core/runtime/file-problem.ts': [1, "Node's errors"],
@@ -103,7 +100,7 @@ function parsingLines(source: string): string[] {
 }
 
 test('no product code parses text that is meant for people', () => {
-  const allowed = { ...fallback, ...otherTexts, ...forDisplay };
+  const allowed = { ...otherTexts, ...forDisplay };
   const found = productSources
     .filter(({ name }) => !name.includes('/fake/'))
     .map(({ name, text }) => ({ file: name, lines: parsingLines(text) }))

@@ -106,7 +106,7 @@ describe('during the hold', () => {
   });
 
   test('it is refused while another copy of the cluster works', async () => {
-    const server = { machine: here, hostname: 'box', address: '10.0.0.1', version: '0.1.0' };
+    const server = { machine: here, hostname: 'box', address: '10.0.0.1', version: '0.8.0' };
     // The worker was in the other copy when it was last asked, but has registered here since.
     api.cluster.addMachine(worker, '10.0.0.2', { recordVersion, hostname: 'w1' });
     const strays = [

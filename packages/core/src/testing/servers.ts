@@ -24,7 +24,7 @@ export function healthOf(n: number, more: Partial<ServerHealth> = {}): ServerHea
     machine: String(n).repeat(32),
     hostname: `m${n}`,
     address: `10.0.0.${n}`,
-    version: '0.2.0',
+    version: '0.8.0',
     member: wellMember,
     freeBytes: 31 * 1024 * mebi,
     certificateExpiresAt: Date.UTC(2100, 0, 1),

@@ -48,7 +48,7 @@ function encrypt(failingStep: string, isOn: boolean, calls: string[] = []) {
   const read: Host['read'] = async (step) =>
     step === 'probe'
       ? 'missing=wireguard-tools wireguard-go'
-      : JSON.stringify({ encryption: { isOn, refusal: [] } });
+      : JSON.stringify({ encryption: { isOn, refusal: [] }, firewall: { isOn: null } });
   const change: Host['change'] = async (step, { args = [] } = {}) => {
     calls.push([step, ...args].filter(Boolean).join(' '));
     if (step === failingStep) throw new Error(`${step} has failed`);

@@ -31,10 +31,14 @@ package_state() {
   dpkg-query -W -f '${db:Status-Status}' -- "$1" 2>/dev/null || echo not-installed
 }
 
+muster_version() {
+  dpkg-query -W -f '${Version}' muster || true
+}
+
 compare_muster() {
   local wanted=$1 state installed
   state=$(package_state muster)
-  installed=$(dpkg-query -W -f '${Version}' muster || true)
+  installed=$(muster_version)
   if [[ $state == not-installed || $state == config-files ]]; then
     echo missing
   elif [[ $state != installed ]] || dpkg --compare-versions "$installed" lt "$wanted"; then
@@ -131,7 +135,7 @@ probe() {
   field architecture supported_architecture
   field addresses hostname -I
   field muster compare_muster "$version"
-  field version dpkg-query -W -f '${Version}' muster
+  field version muster_version
   field missing missing_packages "$@"
   field haproxy haproxy_version
   field musterd systemctl is-active musterd.service

@@ -26,6 +26,10 @@ import {
   writeToNewDirectory,
 } from './testing/sample-store.ts';
 
+/** `firewall.json` has this field only for 0.7.0, and this release always writes it as true. */
+const withoutUnread = (key: string, value: unknown) =>
+  key === 'asksForAdmission' ? undefined : value;
+
 jest.setTimeout(120_000);
 
 /** The kinds of records that say what runs where. */
@@ -142,7 +146,7 @@ describe.each(readSamples().map((sample) => [sample.name, sample] as const))('%s
       const directory = writeToNewDirectory(state);
       for (const [name, text] of Object.entries(state).filter(([each]) => canLoad(each))) {
         const loaded = await loadStateFile(directory, name);
-        expect({ [name]: loaded }).toMatchObject({ [name]: JSON.parse(text) });
+        expect({ [name]: loaded }).toMatchObject({ [name]: JSON.parse(text, withoutUnread) });
       }
       const checkpoints = Object.entries(runtime).filter(([name]) => name.startsWith('units/'));
       for (const [, text] of checkpoints)
