@@ -146,7 +146,7 @@ describe('PUT', () => {
     const created = await put('a.service', { name: 'a.service', options });
     expect(created).toMatchObject({ status: 201, text: '' });
     expect(created.headers['content-type']).toBeUndefined();
-    expect(created.headers['server']).toBe('musterd/0.1.0');
+    expect(created.headers['server']).toBe('musterd/0.8.0');
     expect(await fixture.cluster.fileHashes()).toEqual([hash]);
     const updated = await put('a.service', { desiredState: 'launched' });
     expect(updated).toMatchObject({ status: 204, text: '' });

@@ -31,7 +31,10 @@ beforeEach(async () => {
     return look();
   };
   api = await ApiFixture.open({ servers: { isManaged: true, look, recent } });
-  api.cluster.store.put('/muster/leader', JSON.stringify({ machine: here, apiUrl: null }));
+  api.cluster.store.put(
+    '/muster/leader',
+    JSON.stringify({ machine: here, apiUrl: null, recordVersion }),
+  );
 });
 afterEach(() => api.close());
 

@@ -130,7 +130,7 @@ describe('during the hold', () => {
   test('its problem is not drowned by those that only follow from it', async () => {
     api.cluster.store.put(
       '/muster/leader',
-      JSON.stringify({ machine: here, apiUrl: null, nonce: 'n' }),
+      JSON.stringify({ machine: here, apiUrl: null, recordVersion, nonce: 'n' }),
     );
     await kept.keep('api.service', here, fileOf(2));
     await api.cluster.removeMachine(worker);

@@ -84,7 +84,7 @@ export class ApiFixture {
       units: this.cluster.units,
       explainer: createExplainer(this.cluster.trackChanges()),
       inspector: silentInspector,
-      self: { machineId: here, hostname: 'box', version: '0.1.0' },
+      self: { machineId: here, hostname: 'box', version: '0.8.0' },
       clock: realClock(),
       log: this.#log(),
       bundles: this.bundleReplicas.storeOf(options.self?.machineId ?? here),

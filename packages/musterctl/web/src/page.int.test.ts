@@ -125,7 +125,7 @@ test('on a phone, the overview and the project begin with the outage and its com
     },
   ];
   await page.route('**/v1/causes?*', (route) =>
-    route.fulfill({ json: { revision: 1, total: 2, causes } }),
+    route.fulfill({ json: { revision: 1, total: 2, causes, notSetUp: [] } }),
   );
   await page.reload();
   for (const view of ['#/project/store', '#/']) {
@@ -344,7 +344,7 @@ test('the summary says how many servers may fail', async () => {
   await show(3, 3);
   const votes = { voters: 3, answering: 2, hasLeader: true };
   await page.route('**/v1/causes?*', (route) =>
-    route.fulfill({ json: { revision: 1, total: 0, causes: [], votes } }),
+    route.fulfill({ json: { revision: 1, total: 0, causes: [], notSetUp: [], votes } }),
   );
   cluster.fail(unit, 1);
   await sees(page, '.lead', /3 servers vote, 2 answer, no more may fail$/);

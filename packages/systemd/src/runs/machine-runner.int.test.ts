@@ -80,7 +80,17 @@ type Step = 'hold' | 'start' | 'stop' | 'remove' | 'release';
 // oxlint-disable jest/no-restricted-jest-methods -- The real steps run, and the spies only halt them.
 /** The runner does nothing more after this step, and loses its connections, as if it were killed. */
 async function dieAfter(step: Step, first: ExecRequest): Promise<void> {
+  const keepers: Promise<void>[] = [];
+  // oxlint-disable-next-line typescript/unbound-method -- It is called with its object below.
+  const { listen: realListen } = ExecStdioStreams.prototype;
   const listen = jest.spyOn(ExecStdioStreams.prototype, 'listen');
+  listen.mockImplementation(function (this: ExecStdioStreams, directory, beforeInput) {
+    return realListen.call(this, directory, (socket) => {
+      const keeper = beforeInput(socket);
+      keepers.push(keeper);
+      return keeper;
+    });
+  });
   const units = await new Promise<ExecSystemdClient>((resolve, reject) => {
     const spy = jest.spyOn(ExecSystemdClient.prototype, step);
     spy.mockImplementation(async function (this: ExecSystemdClient, name: string): Promise<void> {
@@ -95,6 +105,8 @@ async function dieAfter(step: Step, first: ExecRequest): Promise<void> {
   for (const streams of listen.mock.contexts)
     if (streams instanceof ExecStdioStreams) streams.close();
   listen.mockRestore();
+  // A real death would end a systemd-run that is under way. Here it must not outlast the clean-up.
+  await Promise.all(keepers);
   runner = openRunner();
 }
 // oxlint-enable jest/no-restricted-jest-methods

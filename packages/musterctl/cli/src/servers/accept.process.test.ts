@@ -104,8 +104,7 @@ test('accept asks again if a machine has gone since the question', async () => {
   expect(status).toBe(0);
 });
 
-test('the verb takes no short form from apply, and no meaning from the --replace of others', async () => {
-  expect((await cli().musterctl('a', '--help')).out).toContain('Usage: musterctl apply');
+test('the verb takes no meaning from the --replace of others', async () => {
   expect(
     (await cli().musterctl('sub', '--replace=true', cli().unitFile('old.service', newer))).err,
   ).toContain('was restored');

@@ -41,10 +41,10 @@ test('servers shows a row for each, and status the same last line', async () => 
   expect(ended).toMatchObject({ status: 0, err: '' });
   expect(ended.out.trimEnd().split('\n')).toEqual([
     'SERVER  ADDRESS   VOTE  ETCD     MUSTER  DATABASE  FREE  CERTIFICATE  BACKUP   FULL BACKUP',
-    'm1      10.0.0.1  yes   3.5.30   0.2.0   12M/2G    31G   301d         2h       3d',
+    'm1      10.0.0.1  yes   3.5.30   0.8.0   12M/2G    31G   301d         2h       3d',
     'm2      10.0.0.2  yes   3.5.30   -       12M       -     -            -        -',
     'm3      10.0.0.3  yes   down     -       -         -     -            -        -',
-    'm4      10.0.0.4  no    cut off  0.2.0   12M/2G    31G   expired      failing  -',
+    'm4      10.0.0.4  no    cut off  0.8.0   12M/2G    31G   expired      failing  -',
     '3 servers vote, 2 answer, no more may fail.',
   ]);
   expect(JSON.parse((await musterctl('servers', '-o', 'json')).out)).toEqual(servers);
