@@ -22,7 +22,7 @@ import { EtcdBundleCopyRegistry } from './features/copy-registry.ts';
 import { watchSharedRecords } from './view/shared-records-view.ts';
 import type { SharedRecords } from './view/shared-records-view.ts';
 import { EtcdProxyRegistry } from './features/proxy-registry.ts';
-import { storeInstalledRelease } from './features/upgrade-registry.ts';
+import { reportRelease } from './features/upgrade-registry.ts';
 import { readLeader, LeaderElector } from './leader/campaign.ts';
 import type { LeaderCandidate } from './leader/campaign.ts';
 import { EtcdStore } from './etcd/etcd-store.ts';
@@ -71,8 +71,8 @@ export interface Registry extends SharedRecords {
   campaign(candidate: LeaderCandidate): LeaderCampaign;
   /** Reads the leader directly from etcd. Null if there is none, or its record does not parse. */
   leader(): Promise<Leader | null>;
-  /** Stores this machine's release if the cluster's upgrade is not finished. It can be repeated. */
-  storeInstalledRelease(version: string): Promise<void>;
+  /** Stores this machine's release for some seconds, unless the cluster's upgrade is finished. */
+  reportRelease(version: string): Promise<void>;
   /** The highest revision that was seen. Null if the store is not trusted, or was not read yet. */
   revision(): Revision | null;
   /** False if etcd does not hold this machine's cluster. musterd then changes nothing. */
@@ -158,7 +158,7 @@ export function openRegistryOn(bare: Store, options: RegistryOptions): Registry 
     trackChanges: () => view.trackChanges(),
     campaign: (candidate) => new LeaderElector({ ...common, candidate, closing: closing.signal }),
     leader: () => readLeader(seen, keys),
-    storeInstalledRelease: (version) => storeInstalledRelease(own, version),
+    reportRelease: (version) => reportRelease(own, version),
     revision: () => identity.revision(),
     isTrusted: () => identity.isTrusted(),
     identity: {

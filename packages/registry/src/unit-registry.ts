@@ -112,7 +112,7 @@ export class EtcdUnitRegistry implements UnitRegistry {
     const plain = async (changes: readonly ConditionalWrite[]) =>
       (await this.#write(changes)).map(toResult);
     this.restores = createRestoreRegistry(options, this.#hold, { one, plain });
-    this.upgrade = createUpgradeRegistry(options, plain);
+    this.upgrade = createUpgradeRegistry(options, one);
     this.projects = projectRegistry(options, { plain, ofUnits: this.#changeUnits.bind(this) });
     this.bundles = new EtcdBundleRegistry({
       ...options,

@@ -28,10 +28,10 @@ async function snapshot() {
   return view.snapshot();
 }
 
-/** Does what a new musterd does on that machine. */
-async function startNewMusterd(machineId: string): Promise<void> {
+/** Does what a new musterd does on a machine that has no presence. */
+async function startWithoutAgent(machineId: string): Promise<void> {
   const registry = openFakeRegistry(cluster.placed.store, { machineId });
-  await registry.storeInstalledRelease('0.8.0');
+  await registry.reportRelease('0.8.0');
   await registry.close();
 }
 
@@ -52,9 +52,9 @@ async function waitsFor(client = cluster.root): Promise<string[]> {
   return upgradeWaitsFor.map(({ code, text }) => `${code}: ${text}`);
 }
 
-function restore(hold: 'held' | 'over', firstRevision: number): void {
+function restore(hold: 'held' | 'over'): void {
   const facts = { id: 'r', fileHash: null, server: firstId, machines: [], isForced: false };
-  put('restore', encodeRestore({ ...facts, savedAt: 1, at: 2, hold, firstRevision }));
+  put('restore', encodeRestore({ ...facts, savedAt: 1, at: 2, hold, firstRevision: 1 }));
 }
 
 beforeEach(async () => {
@@ -63,11 +63,10 @@ beforeEach(async () => {
   if (format !== 2) throw new Error(`a new cluster has format ${format}`);
   put('cluster', encodeClusterIdRecord(clusterId, 1));
   lead(recordVersion);
-  await startNewMusterd(firstId);
 });
 afterEach(() => cluster.close());
 
-test('the leader saves a backup, raises the format, and then removes the records of releases', async () => {
+test('the leader saves a backup and raises the format, after which no release is reported', async () => {
   const formatsAtBackup: number[] = [];
   const save = async () => void formatsAtBackup.push((await snapshot()).format);
   expect(await waitsFor()).toEqual([expect.stringMatching(/^leader: /)]);
@@ -76,9 +75,9 @@ test('the leader saves a backup, raises the format, and then removes the records
   expect(await waitsFor()).toEqual([]);
 
   await leaderPass(save);
-  await startNewMusterd(firstId);
+  await startWithoutAgent(second);
   expect(formatsAtBackup).toEqual([1]);
-  expect((await snapshot()).installedReleases.size).toBe(0);
+  expect((await snapshot()).runningReleases.size).toBe(0);
 });
 
 test('a failed backup holds the step up', async () => {
@@ -106,14 +105,13 @@ const assignment = {
 
 test.each<[string, string, () => unknown]>([
   ['a certificate', 'host-bb', () => cluster.enrol('server', second)],
-  ['a presence', 'm2', () => cluster.placed.addMachine(second, null, { hostname: 'm2' })],
   [
     'an assignment',
     second,
     () => put(`assignment/${second}/a.service`, encodeAssignment(assignment, 'n')),
   ],
 ])(
-  'a machine with only %s holds the step up until it has stored its release',
+  'a machine with only %s holds the step up until it reports its release',
   async (_, name, add) => {
     await add();
     expect(await leaderPass()).toBe(1);
@@ -122,7 +120,7 @@ test.each<[string, string, () => unknown]>([
       async () => (await waitsFor()).join() === `machines: the new musterd on ${name}`,
     );
 
-    await startNewMusterd(second);
+    await startWithoutAgent(second);
     expect(await leaderPass()).toBe(2);
   },
 );
@@ -134,13 +132,22 @@ test('people, and a machine that was forgotten, do not hold the step up', async 
   expect(await leaderPass()).toBe(2);
 });
 
-test('a machine that has gone back holds the step up, also after it has gone down', async () => {
+test('a machine that is off or stopped holds the step up, because it may have gone back', async () => {
   await cluster.enrol('worker', second);
-  await startNewMusterd(second);
-  cluster.placed.addMachine(second, null, previous);
+  await startWithoutAgent(second);
+  cluster.placed.store.expireLease(second);
   expect(await leaderPass()).toBe(1);
 
-  await removeKey(`machine/${second}`);
+  cluster.placed.addMachine(second, null, { awaySince: 1 });
+  expect(await leaderPass()).toBe(1);
+
+  cluster.placed.addMachine(second, null);
+  expect(await leaderPass()).toBe(2);
+});
+
+test('the presence of a machine that has just gone back counts, and not its last report', async () => {
+  await startWithoutAgent(second);
+  cluster.placed.addMachine(second, null, previous);
   expect(await leaderPass()).toBe(1);
 });
 
@@ -170,17 +177,12 @@ test.each(['an update', 'old files'])(
   },
 );
 
-test('after a restore, the step waits for accept and for new records of the releases', async () => {
-  const firstRevision = (await snapshot()).revision + 1;
-  restore('over', firstRevision);
-  expect(await leaderPass()).toBe(1);
-
-  restore('held', firstRevision);
-  await startNewMusterd(firstId);
+test('after a restore, the step waits for accept', async () => {
+  restore('held');
   expect(await leaderPass()).toBe(1);
   expect(await waitsFor()).toEqual([expect.stringMatching(/^restore: /)]);
 
-  restore('over', firstRevision);
+  restore('over');
   expect(await leaderPass()).toBe(2);
 });
 
@@ -210,9 +212,10 @@ test('in a cluster that was made by hand, the operator confirms the step', async
   const { socket } = await cluster.serve(second, null, cluster.first.tls);
   const byHand = createApiClient({ endpoint: `unix:${socket}` });
   const notNow = (text: string) => ({ code: 'not-now', message: expect.stringContaining(text) });
+  cluster.placed.addMachine(second, null, previous);
   await expect(byHand.finishUpgrade()).rejects.toMatchObject(notNow('the new musterd on'));
 
-  await startNewMusterd(second);
+  cluster.placed.addMachine(second, null);
   expect(await waitsFor(byHand)).toEqual([expect.stringMatching(/^confirmation: /)]);
   await expect(cluster.root.finishUpgrade()).rejects.toMatchObject(notNow('waits for the leader'));
   lead(previous.recordVersion);

@@ -97,7 +97,7 @@ function renderProblems(
       since: problem.since ?? null,
     }));
   const silence = silentSince === null ? {} : { silentSince };
-  const waitsFor = upgradeWaitsFor(snapshot, sources.identities);
+  const waitsFor = silentSince === null ? upgradeWaitsFor(snapshot, sources.identities) : [];
   const quorum = survey && { votes: quorumStatusOf(survey) };
   return {
     revision: snapshot.revision,

@@ -1,6 +1,5 @@
 import {
   isUpgraded,
-  obsoleteReleaseRecords,
   ReconcileLoop,
   storeFormat,
   upgradeObstacles,
@@ -32,9 +31,6 @@ export function finishUpgradeWhenComplete(
   };
 
   const pass = async (): Promise<void> => {
-    const obsolete = obsoleteReleaseRecords(view.snapshot());
-    if (obsolete.length > 0) await units.upgrade.removeReleases(obsolete);
-
     if ((await leaderIfComplete()) === null) return;
     await saveLastBackup?.(signal);
 

@@ -70,7 +70,7 @@ class View {
       revision: 30,
       clusterId: 'c',
       format: 2,
-      installedReleases: new Map(),
+      runningReleases: new Map(),
       fileRevisions: new Map(),
       settings: new Map(),
       placements: new Map(),

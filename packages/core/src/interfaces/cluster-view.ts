@@ -12,7 +12,7 @@ import type { Credential } from '../model/credential.ts';
 import type { EncryptionSettings } from '../model/encryption.ts';
 import type { FirewallSettings } from '../model/firewall.ts';
 import type { Reachability } from '../model/reachability.ts';
-import type { InstalledRelease } from '../model/releases.ts';
+import type { RunningRelease } from '../model/releases.ts';
 import type { StickyPin } from '../model/pin.ts';
 import type { JobRuns } from '../model/job-run.ts';
 import type { StoredLimits } from '../model/limits.ts';
@@ -57,8 +57,8 @@ export interface ClusterSnapshot {
   readonly hostnames?: ReadonlyMap<string, string>;
   /** The absent machines that this view has seen leave, lose a unit or be forgotten, by id. */
   readonly gone?: ReadonlyMap<string, 'missed' | 'forgotten'>;
-  /** By machine id. Empty soon after the upgrade is finished. */
-  readonly installedReleases: ReadonlyMap<string, InstalledRelease>;
+  /** The releases of the machines without a presence, by id. Empty soon after an upgrade. */
+  readonly runningReleases: ReadonlyMap<string, RunningRelease>;
   readonly settings: ReadonlyMap<string, OperatorMetadata>;
   readonly placements: ReadonlyMap<string, Placement>;
   readonly assignments: ByUnitAndMachine<Assignment>;

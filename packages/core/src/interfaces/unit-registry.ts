@@ -1,5 +1,4 @@
 import type { Leader } from '../model/cluster.ts';
-import type { InstalledRelease } from '../model/releases.ts';
 import type { BackupStorage, BackupStorageSecrets } from '../model/backup-storage.ts';
 import type { CredentialRegistry } from './discovery.ts';
 import type { RemovalAuditEntry, RecordHistory } from './history.ts';
@@ -109,8 +108,6 @@ interface PolicyRegistry {
 export interface UpgradeRegistry {
   /** Raises the format of the store to `storeFormat`, unless this leader's term is over. */
   raiseFormat(leader: Pick<Leader, 'createRevision'>): Promise<UnitWriteResult>;
-  /** Leaves out the records that have changed since they were read. */
-  removeReleases(records: readonly InstalledRelease[]): Promise<void>;
 }
 
 export interface RestoreRegistry {

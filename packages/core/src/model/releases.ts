@@ -14,10 +14,10 @@ export const recordVersion = 25;
 export const storeFormat = 2;
 
 /**
- * The release that a machine has installed, stored under `version/<machine>` until the format is
- * raised. Unlike a presence, it outlasts a shutdown, and a machine without an agent has one too.
+ * The release of a musterd that has no presence, as on a server without an agent. It is stored
+ * under `version/<machine>` on a lease, until the format is raised.
  */
-export interface InstalledRelease {
+export interface RunningRelease {
   readonly machine: string;
   readonly version: string;
   readonly recordVersion: number;

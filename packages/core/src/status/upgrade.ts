@@ -1,6 +1,9 @@
 // An upgrade ends when the leader raises the format of the store. From then on, a musterd of the
 // previous release does not register, so the cluster would start its units a second time elsewhere.
 // The step therefore waits as long as any machine may still run that release, or go back to it.
+//
+// Only a musterd that runs now proves its release. A lasting record would not: the previous release
+// knows nothing of it, so it would stay behind on a machine that has gone back and is off or cut off.
 import type { ClusterSnapshot } from '../interfaces/cluster-view.ts';
 import type { Identity } from '../model/access.ts';
 import { isMachineRole } from '../model/access.ts';
@@ -11,7 +14,6 @@ import {
   previousRelease,
   recordVersion,
 } from '../model/releases.ts';
-import type { InstalledRelease } from '../model/releases.ts';
 import { isRestorePending } from '../recovery/restore.ts';
 import { manualPage } from '../runtime/manual.ts';
 import { shortList } from '../text/first-few.ts';
@@ -42,7 +44,7 @@ export function upgradeObstacles(
       code: 'machines',
       text: `the new musterd on ${shortList(behind)}`,
       remedy:
-        'Upgrade muster there, and start musterd. If a machine is gone for good: musterctl machine forget MACHINE',
+        'Start a machine that is off, and upgrade one that is not upgraded. If one is gone for good: musterctl machine forget MACHINE',
     });
 
   if (mayRollPackagesBack(snapshot))
@@ -82,15 +84,9 @@ export function upgradeWaitsFor(
   return [{ code: 'leader', text, remedy: 'If this lasts, check its backups: musterctl servers' }];
 }
 
-/** Returns the records of releases that have done their job, or no longer tell the truth. */
-export function obsoleteReleaseRecords(snapshot: ClusterSnapshot): InstalledRelease[] {
-  const records = [...snapshot.installedReleases.values()];
-  return isUpgraded(snapshot) ? records : records.filter((each) => !isProof(snapshot, each));
-}
-
-/** Returns the names of the machines that are not known to have this release, sorted. */
+/** Returns the names of the machines that are not known to run this release, sorted. */
 function machinesNotUpgraded(snapshot: ClusterSnapshot, identities: readonly Identity[]): string[] {
-  const { machines, assignments, leader, installedReleases, hostnames } = snapshot;
+  const { machines, assignments, leader, hostnames } = snapshot;
   const members = identities.filter(({ role, revoked }) => isMachineRole(role) && !revoked);
   const certified = new Map(members.map(({ name, hostname }) => [name, hostname]));
 
@@ -99,28 +95,23 @@ function machinesNotUpgraded(snapshot: ClusterSnapshot, identities: readonly Ide
   if (leader !== null) ids.add(leader.machine);
 
   return [...ids]
-    .filter((id) => {
-      const record = installedReleases.get(id);
-      return record === undefined || !isProof(snapshot, record);
-    })
+    .filter((id) => !runsThisRelease(snapshot, id))
     .map((id) => machines.get(id)?.hostname ?? certified.get(id) ?? hostnames?.get(id) ?? id)
     .sort();
 }
 
-/**
- * The previous release knows nothing of these records, so a machine that goes back to it leaves its
- * own behind. Then its presence or its leadership shows that. A record from a backup proves nothing,
- * because restoring that backup is the way back for a whole cluster.
- */
-function isProof(
-  { machines, leader, restore }: ClusterSnapshot,
-  record: InstalledRelease,
+function runsThisRelease(
+  { machines, runningReleases, leader }: ClusterSnapshot,
+  id: string,
 ): boolean {
-  if (record.modRevision < (restore?.firstRevision ?? 0)) return false;
-  const leading = leader?.machine === record.machine ? leader : undefined;
-  return [record, machines.get(record.machine), leading].every(
-    (each) => each === undefined || (each.recordVersion ?? 0) >= recordVersion,
-  );
+  const isCurrent = (record?: { readonly recordVersion?: number }): boolean =>
+    (record?.recordVersion ?? 0) >= recordVersion;
+  // The leader's key and a presence are newer than a report whose lease has not ended yet.
+  if (leader?.machine === id && !isCurrent(leader)) return false;
+
+  const presence = machines.get(id);
+  if (presence === undefined) return isCurrent(runningReleases.get(id));
+  return presence.awaySince === null && isCurrent(presence);
 }
 
 function mayRollPackagesBack({ packageUpdates, machines }: ClusterSnapshot): boolean {

@@ -1,16 +1,15 @@
 import { isUpgraded, recordVersion, storeFormat } from '@muster/core';
 import type { UnitWriteResult, UpgradeRegistry } from '@muster/core';
 import { encodeClusterIdRecord, parseClusterIdRecord } from '../records/codec.ts';
-import { removalWrite } from '../records/conditional-writes.ts';
 import type { ConditionalWrite } from '../records/conditional-writes.ts';
-import { encodeInstalledRelease } from '../records/installed-release-codec.ts';
+import { encodeRunningRelease } from '../records/running-release-codec.ts';
 import { recordOrNull } from '../records/kind.ts';
-import { getKey, put, unchanged } from '../store/store.ts';
+import { getKey, put } from '../store/store.ts';
 import type { StoreContext } from '../view/store-context.ts';
 
 export function createUpgradeRegistry(
   { identity, keys }: StoreContext,
-  write: (changes: readonly ConditionalWrite[]) => Promise<readonly UnitWriteResult[]>,
+  write: (change: ConditionalWrite) => Promise<UnitWriteResult>,
 ): UpgradeRegistry {
   return {
     raiseFormat: async (leader) => {
@@ -20,45 +19,34 @@ export function createUpgradeRegistry(
       if (stored === undefined || cluster === null) return { type: 'conflict' };
       if (isUpgraded(cluster)) return { type: 'written', revision };
 
-      const [result] = await write([
-        {
-          expect: new Map([[keys.cluster, stored.modRevision]]),
-          whileExists: [{ key: keys.leader, createRevision: leader.createRevision }],
-          ops: [put(keys.cluster, encodeClusterIdRecord(cluster.id, storeFormat))],
-          nonce: null,
-        },
-      ]);
-      return result ?? { type: 'conflict' };
-    },
-    removeReleases: async (records) => {
-      await write(
-        records.map(({ machine, modRevision }) =>
-          removalWrite(keys.installedRelease(machine), modRevision),
-        ),
-      );
+      return write({
+        expect: new Map([[keys.cluster, stored.modRevision]]),
+        whileExists: [{ key: keys.leader, createRevision: leader.createRevision }],
+        ops: [put(keys.cluster, encodeClusterIdRecord(cluster.id, storeFormat))],
+        nonce: null,
+      });
     },
   };
 }
 
+const reportTtlSeconds = 15;
+
 /**
- * Stores this machine's release, unless etcd has it since the last restore. In an upgraded cluster,
+ * Stores this machine's release for 15 s, so the caller has to repeat it. Each call takes a new
+ * lease, which needs no state and also works after an outage or a restore. In an upgraded cluster,
  * this sends no request.
  */
-export async function storeInstalledRelease(
+export async function reportRelease(
   { store, identity, keys, machineId }: StoreContext & { readonly machineId: string },
   version: string,
 ): Promise<void> {
+  if (identity.format() !== storeFormat) await identity.verify();
   if (identity.format() === storeFormat) return;
 
-  const key = keys.installedRelease(machineId);
-  const { gets } = await identity.read([keys.cluster, keys.restore, key].map(getKey));
-  const [cluster, restore, own] = gets.map((page) => page.keys[0]);
-  if (identity.format() === storeFormat) return;
-
-  const value = encodeInstalledRelease({ version, recordVersion });
-  if (own?.value === value && own.modRevision > (restore?.modRevision ?? 0)) return;
+  const { lease } = await store.grantLease(reportTtlSeconds);
+  const value = encodeRunningRelease({ version, recordVersion });
   await store.txn({
-    compare: [identity.fence(), unchanged(keys.cluster, cluster?.modRevision)],
-    success: [put(key, value)],
+    compare: [identity.fence()],
+    success: [put(keys.runningRelease(machineId), value, lease)],
   });
 }

@@ -103,7 +103,7 @@ export class EtcdUsers {
       keys.range('copy', machine),
       ...own.map(singleKeyRange),
       singleKeyRange(keys.machineData(machine)),
-      singleKeyRange(keys.installedRelease(machine)),
+      singleKeyRange(keys.runningRelease(machine)),
       singleKeyRange(keys.proxy(machine)),
       keys.range('proxied', machine),
     ];

@@ -8,7 +8,7 @@ import * as codec from './codec.ts';
 import { parseDataOperation } from './data-operation-codec.ts';
 import { parseAddress, parseCredential, parsePin } from './discovery-codec.ts';
 import { parseEncryption } from './encryption-codec.ts';
-import { parseInstalledRelease } from './installed-release-codec.ts';
+import { parseRunningRelease } from './running-release-codec.ts';
 import { namedRecordKind, twoPartRecordKind, singletonRecordKind } from './kind.ts';
 import type { RecordKind } from './kind.ts';
 import { parseAttempt, parseLimits, parseProject, parseProjectRevision } from './project-codec.ts';
@@ -104,8 +104,8 @@ export const recordKinds = {
     changed: 'machines',
     hasEvents,
   }),
-  installedRelease: namedRecordKind(['version', 'machine'], parseInstalledRelease, {
-    field: 'installedReleases',
+  runningRelease: namedRecordKind(['version', 'machine'], parseRunningRelease, {
+    field: 'runningReleases',
   }),
   settings: namedRecordKind(['machine-settings', 'machine'], codec.parseSettings, {
     field: 'settings',

@@ -5,7 +5,7 @@ import { encodeAudit } from './audit-codec.ts';
 import { encodeRollingUpdate } from './rolling-update-codec.ts';
 import * as codec from './codec.ts';
 import { encodeAddress, encodeCredential, putOrRemovePin } from './discovery-codec.ts';
-import { encodeInstalledRelease } from './installed-release-codec.ts';
+import { encodeRunningRelease } from './running-release-codec.ts';
 import { createKeyBuilder } from './keys.ts';
 import type { RecordKind, RecordOf } from './kind.ts';
 import { recordKinds } from './kinds.ts';
@@ -74,7 +74,7 @@ const encoders: {
   state: encodeUnitState,
   address: encodeAddress,
   machine: codec.encodePresence,
-  installedRelease: encodeInstalledRelease,
+  runningRelease: encodeRunningRelease,
   settings: codec.encodeSettings,
   maintenance: encodeMaintenance,
   loss: codec.encodeLoss,

@@ -9,7 +9,7 @@ function snapshotOf(files: Record<string, Revision>, used: readonly string[]): C
     revision: 100,
     clusterId: 'test',
     format: 2,
-    installedReleases: new Map(),
+    runningReleases: new Map(),
     units: new Map(
       used.map((hash, i) => [
         `u${i}.service`,

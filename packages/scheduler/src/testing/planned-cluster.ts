@@ -252,7 +252,7 @@ export class PlannedCluster {
       corrupt: [...corrupt],
       clusterId: 'test',
       format: storeFormat,
-      installedReleases: new Map(),
+      runningReleases: new Map(),
       fileRevisions: new Map(),
       settings: this.settings,
       leader: null,

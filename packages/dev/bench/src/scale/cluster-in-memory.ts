@@ -112,7 +112,7 @@ export class ClusterInMemory {
       revision: this.#revision,
       clusterId: 'bench',
       format: storeFormat,
-      installedReleases: new Map(),
+      runningReleases: new Map(),
       units: this.#units,
       files: this.#files,
       fileRevisions: new Map(),

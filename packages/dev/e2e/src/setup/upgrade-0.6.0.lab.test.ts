@@ -9,7 +9,7 @@ import { sequenceIn } from '@muster/lab/testing/sequence';
 import {
   etcdOn,
   storedFormat,
-  untilRecordsOf,
+  untilPresent,
   untilUpgradeIsFinished,
   upgradeWaitsFor,
 } from '../upgrade/stored-format.ts';
@@ -135,7 +135,7 @@ test('the upgrade waits for a server without an agent', async () => {
     `echo 'agent: { enabled: false }' >>/etc/muster/musterd.yaml
     systemctl restart musterd`,
   );
-  await untilRecordsOf(etcd, 'machine', machines.slice(0, 2));
+  await untilPresent(etcd, machines.slice(0, 2));
 
   await laptop.sh('musterctl setup --yes m1 m2');
   expect(await versions()).toEqual([nextVersion, nextVersion, '0.7.0']);

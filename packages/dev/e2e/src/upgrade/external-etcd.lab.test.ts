@@ -5,12 +5,7 @@ import { Cluster, sleeper } from '@muster/lab/cluster';
 import { FreshMachines } from '@muster/lab/fixtures/fresh-machines';
 import { Lab, longLease, untilText } from '@muster/lab/lab';
 import { buildOf, currentBuild, previousCommit } from '@muster/lab/releases';
-import {
-  storedFormat,
-  untilRecordsOf,
-  untilUpgradeIsFinished,
-  upgradeWaitsFor,
-} from './stored-format.ts';
+import { storedFormat, untilUpgradeIsFinished, upgradeWaitsFor } from './stored-format.ts';
 import type { Etcdctl } from './stored-format.ts';
 
 jest.setTimeout(600_000);
@@ -56,7 +51,6 @@ test("a cluster that was made by hand finishes its upgrade on the operator's wor
 
   await upgrade(1);
   await cluster.settled();
-  await untilRecordsOf(etcd, 'version', [cluster.at(1)]);
   expect((await lab.try(1, 'musterctl cluster finish-upgrade')).stderr).toContain(
     `waits for the new musterd on ${cluster.at(2).name}`,
   );
@@ -72,7 +66,6 @@ test("a cluster that was made by hand finishes its upgrade on the operator's wor
 
   expect(await lab.sh(2, 'musterctl cluster finish-upgrade')).toContain('The upgrade is finished');
   expect(await storedFormat(etcd)).toBe(2);
-  await untilRecordsOf(etcd, 'version', []);
   expect(await upgradeWaitsFor(lab, 2)).toBe('');
   expect(await invocations()).toEqual(before);
 });

@@ -20,7 +20,7 @@ import { identity, recipient } from '../install/restore-lab.ts';
 import {
   etcdOn,
   storedFormat,
-  untilRecordsOf,
+  untilPresent,
   untilUpgradeIsFinished,
   upgradeWaitsFor,
 } from './stored-format.ts';
@@ -174,12 +174,11 @@ async function handToWorker(from: number, path: string, name: string): Promise<v
   await copyFile((await rootOf(from)) + path, `${await rootOf(newWorker)}/root/${name}`);
 }
 
-const untilReleaseRecordsOf = (...machines: readonly number[]): Promise<void> =>
-  untilRecordsOf(
-    etcd,
-    'version',
-    machines.map((each) => cluster.at(each)),
-  );
+/** Waits until the upgrade waits for exactly these machines. */
+function untilItWaitsFor(...machines: readonly number[]): Promise<string> {
+  const names = machines.map((each) => cluster.at(each).name).join(', ');
+  return untilText(() => upgradeWaitsFor(lab, newServer), `machines: the new musterd on ${names}`);
+}
 
 afterAll(() => lab.down());
 
@@ -253,19 +252,17 @@ test('each version can read a backup of the other', async () => {
 
 test('before the last machine is upgraded, another one can go back, and no unit restarts', async () => {
   await install('new', otherOldServer);
-  await untilReleaseRecordsOf(newServer, otherOldServer, newWorker);
+  await untilItWaitsFor(oldServer);
   await install('old', otherOldServer);
-  await untilReleaseRecordsOf(newServer, newWorker);
+  await untilItWaitsFor(oldServer, otherOldServer);
   expect(await (await cluster.api(otherOldServer)).cluster()).toMatchObject({ corrupt: [] });
 });
 
 test('a machine that is off holds the upgrade up, and status names it', async () => {
   await lab.kill(otherOldServer);
   await lab.sh(oldServer, `dpkg --install ${builds.new}/muster.deb`);
-  await untilReleaseRecordsOf(oldServer, newServer, newWorker);
-  await untilRecordsOf(
+  await untilPresent(
     etcd,
-    'machine',
     [oldServer, newServer, newWorker].map((each) => cluster.at(each)),
   );
   await cluster.settled([otherOldServer]);

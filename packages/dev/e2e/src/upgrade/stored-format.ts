@@ -20,21 +20,18 @@ export async function storedFormat(etcdctl: Etcdctl): Promise<number> {
   return JSON.parse(await etcdctl('get', '--print-value-only', '/muster/cluster')).format;
 }
 
-/** Waits until the keys below a prefix are those of exactly these machines. */
-export async function untilRecordsOf(
+/** Waits until exactly these machines have a presence. */
+export async function untilPresent(
   etcdctl: Etcdctl,
-  kind: 'version' | 'machine',
   machines: readonly { readonly id: string }[],
 ): Promise<void> {
-  const prefix = `/muster/${kind}/`;
+  const prefix = '/muster/machine/';
   const keys = machines.map(({ id }) => prefix + id).sort();
   await untilText(() => etcdctl('get', '--keys-only', '--prefix', prefix), keys.join('\n\n'));
 }
 
-/** Waits until the leader has raised the format, and has removed the records of the releases. */
 export async function untilUpgradeIsFinished(etcdctl: Etcdctl): Promise<void> {
   await untilText(async () => `format ${await storedFormat(etcdctl)}`, 'format 2');
-  await untilRecordsOf(etcdctl, 'version', []);
 }
 
 /** Returns what the upgrade waits for, as lines of `CODE: TEXT`. */

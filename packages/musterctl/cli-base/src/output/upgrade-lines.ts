@@ -4,6 +4,6 @@ import type { ClusterProblemsBody } from '@muster/protocol';
 /** Returns the lines of `musterctl status` about an upgrade that is not finished. */
 export function upgradeLines(waitsFor: ClusterProblemsBody['upgradeWaitsFor'] = []): string[] {
   return waitsFor
-    .flatMap(({ text, remedy }) => [`The upgrade of muster waits for ${text}.`, `  ${remedy}`])
+    .flatMap(({ text, remedy }) => [`  The upgrade of muster waits for ${text}.`, `    ${remedy}`])
     .map(escapeControls);
 }

@@ -1,0 +1,11 @@
+import type { RunningRelease } from '@muster/core';
+import * as field from './fields.ts';
+import { namedCodec } from './table-codec.ts';
+
+export const { encodeWithoutNonce: encodeRunningRelease, parse: parseRunningRelease } = namedCodec<
+  RunningRelease,
+  'machine'
+>('machine', {
+  version: field.text,
+  recordVersion: field.count,
+});
