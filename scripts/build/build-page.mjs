@@ -27,7 +27,6 @@ export async function buildPage() {
     metafile: true,
     format: 'esm',
     target: 'es2023',
-    conditions: ['source'],
   });
   const copied = ['index.html', 'well.svg', 'wrong.svg'].map((name) => {
     return { path: name, text: readFileSync(path.join(source, 'static', name), 'utf8') };

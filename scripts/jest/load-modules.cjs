@@ -29,8 +29,7 @@ function sourceFileOf(specifier, importer) {
   const { exports } = require(path.join(directory, 'package.json'));
   const prefix = Object.keys(exports).find((key) => key.endsWith('/*'));
   const source =
-    exports[`.${subpath}`]?.source ??
-    exports[prefix]?.source.replace('*', `.${subpath}`.slice(prefix.length - 1));
+    exports[`.${subpath}`] ?? exports[prefix]?.replace('*', `.${subpath}`.slice(prefix.length - 1));
   if (source === undefined) throw new Error(`${importer}: there is no module ${specifier}`);
   return path.join(directory, source);
 }

@@ -1,7 +1,7 @@
 import { basename, dirname, join } from 'node:path';
 import type { Checkout } from './checkout.ts';
 
-type Exports = Record<string, string | { readonly source?: string }>;
+type Exports = Record<string, string>;
 
 /** True for the tests, and for the files that exist only for them. */
 export function isTestCode(file: string): boolean {
@@ -23,8 +23,7 @@ function createResolver({ files, read }: Checkout) {
     if (specifier.startsWith('.')) return join(dirname(importer), specifier);
     const [scope, name, ...rest] = specifier.split('/');
     const found = packages.get(`${scope}/${name}`);
-    const target = found?.exports[['.', ...rest].join('/')] ?? found?.exports['./*'];
-    const source = typeof target === 'string' ? target : target?.source;
+    const source = found?.exports[['.', ...rest].join('/')] ?? found?.exports['./*'];
     return found && source && join(found.folder, source.replace('*', rest.join('/')));
   };
 }

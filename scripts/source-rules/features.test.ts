@@ -4,7 +4,7 @@ import { parseFeatures, tablePage } from '../selection/feature-table.ts';
 import { selectTests, testsOfFeature } from '../selection/select-tests.ts';
 import { findTableMistakes } from '../selection/table-mistakes.ts';
 
-const checkout = openCheckout(resolve(__dirname, '../..'));
+const checkout = openCheckout(resolve(import.meta.dirname, '../..'));
 const page = checkout.read(tablePage);
 const features = parseFeatures(page);
 const e2e = 'packages/dev/e2e/src';

@@ -10,7 +10,10 @@ beforeEach(() => {
 afterEach(() => rmSync(scratch, { recursive: true }));
 
 const node = (...args: string[]) =>
-  spawnSync(process.execPath, args, { cwd: resolve(__dirname, '../..'), encoding: 'utf8' });
+  spawnSync(process.execPath, args, {
+    cwd: resolve(import.meta.dirname, '../..'),
+    encoding: 'utf8',
+  });
 
 /** Collects the licences of a bundle that has one library, whose package.json has these fields. */
 function collectLicenses(manifest: object) {

@@ -12,7 +12,7 @@ const files = readdirSync(folder)
 
 /** Compiles a program without running it, and returns all errors and warnings. */
 function findProblems(text: string): string[] {
-  const args = ['-I', __dirname, '-MUndefinedCalls', '-wc', '-'];
+  const args = ['-I', import.meta.dirname, '-MUndefinedCalls', '-wc', '-'];
   const env = { PATH: process.env['PATH'] };
   const { error, status, stderr } = spawnSync('perl', args, { input: text, env, encoding: 'utf8' });
   if (error !== undefined) throw new Error(`cannot run perl: ${error.message}. ${stderr ?? ''}`);

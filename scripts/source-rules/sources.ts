@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
-export const packages = resolve(__dirname, '../../packages');
+export const packages = resolve(import.meta.dirname, '../../packages');
 
 export interface Package {
   readonly name: string;

@@ -45,7 +45,7 @@ programs_of() {
     packaged-etcd) echo curl:curl ar:binutils xz:xz-utils ;;
     deb | release:*) echo curl:curl ar:binutils xz:xz-utils lowdown:lowdown ;;
     root:*) echo debootstrap:debootstrap ;;
-    unshare | compiled | commit:*) ;;
+    unshare | commit:*) ;;
     *) die "a test file has the unknown need '$1'; scripts/test.d/needs.sh lists the known ones" ;;
   esac
 }
@@ -76,7 +76,6 @@ provide() {
     [[ $pair == /* ]] || command -v "${pair%%:*}" >/dev/null || die "${pair%%:*} is not installed"
   done
   case $1 in
-    compiled) scripts/compile ;;
     rclone) provide_rclone ;;
     root:*) scripts/lab --name "test-$$" prepare "${1#*:}" ;;
     packaged-etcd) scripts/package --etcd >/dev/null ;;

@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { createServer as createTlsServer } from 'node:tls';
 import { issueTemporaryRootCertificate } from '@muster/trust';
 
-const script = join(__dirname, '../../../units/mail/send.sh');
+const script = join(import.meta.dirname, '../../../units/mail/send.sh');
 const password = String.raw`a "b" \n $c: #d`;
 const servers: Server[] = [];
 let directory: string;

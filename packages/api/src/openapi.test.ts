@@ -16,7 +16,7 @@ test('the document is valid OpenAPI 3.1', () => {
     const { valid, errors } = await new Validator().validate(JSON.parse(Buffer.concat(chunks)));
     console.log(valid ? 'valid' : JSON.stringify(errors, null, 1));`;
   const output = execFileSync(process.execPath, ['--input-type=module', '--eval', program], {
-    cwd: __dirname,
+    cwd: import.meta.dirname,
     input: JSON.stringify(buildOpenApi(apiOperations, '1.2.3')),
     encoding: 'utf8',
   });

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import builderScript from './builder.sh';
+import builderScript from './builder.sh' with { type: 'text' };
 
 let root: string;
 beforeEach(() => {

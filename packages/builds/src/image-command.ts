@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import type { BuildJob } from '@muster/protocol';
-import imagesScript from './images.sh';
+import imagesScript from './images.sh' with { type: 'text' };
 
 export type ImageJob = NonNullable<BuildJob['image']>;
 

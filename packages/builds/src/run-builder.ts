@@ -26,7 +26,7 @@ import type {
 } from '@muster/protocol';
 import { BuildInterruptedError } from './build-interrupted.ts';
 import { BuilderChannel } from './builder-channel.ts';
-import builderScript from './builder.sh';
+import builderScript from './builder.sh' with { type: 'text' };
 
 export interface BuilderSpec {
   readonly project: string;

@@ -3,12 +3,11 @@ import { build } from 'esbuild';
 
 test('programs that use the client do not load the schemas', async () => {
   const { metafile } = await build({
-    entryPoints: [join(__dirname, 'index.ts')],
+    entryPoints: [join(import.meta.dirname, 'index.ts')],
     bundle: true,
     write: false,
     metafile: true,
     platform: 'node',
-    conditions: ['source'],
   });
   const loaded = Object.keys(metafile.inputs);
   expect(loaded).toContainEqual(expect.stringContaining('client/src/transport.ts'));

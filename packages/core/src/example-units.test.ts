@@ -6,7 +6,7 @@ import { parseUnitFile } from './unit-file/parser.ts';
 import { checkUnitName } from './unit-file/unit-name.ts';
 import { quadletUnitName } from './quadlet/file-names.ts';
 
-const directory = join(__dirname, '../../../units');
+const directory = join(import.meta.dirname, '../../../units');
 const names = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
   /\.(?!(?:md|ya?ml|d|conf|mjs|json|css|sql|sh|py)$)\w+$/.test(name),
 );

@@ -11,7 +11,8 @@ import { createMetrics } from '../../telemetry/src/metrics.ts';
 import type { Metrics } from '../../telemetry/src/metrics.ts';
 import { MadeUpCluster } from '../../api/src/testing/made-up-cluster.ts';
 
-const read = (path: string): string => readFileSync(join(__dirname, '../../..', path), 'utf8');
+const read = (path: string): string =>
+  readFileSync(join(import.meta.dirname, '../../..', path), 'utf8');
 
 test.each([
   ['reference/generated/configuration.md', 4],

@@ -141,7 +141,7 @@ function suite(): void {
   test('promtool accepts the metrics and the alert rules', async () => {
     await until('a unit is a cause', (p) => of(p, 'causes{code="unit-failed"}') === 1);
     const input = await daemon.get('/metrics');
-    const rules = join(__dirname, '../../../packaging/alerts.yml');
+    const rules = join(import.meta.dirname, '../../../packaging/alerts.yml');
     expect([
       spawnSync('promtool', ['check', 'metrics'], { input, encoding: 'utf8' }),
       spawnSync('promtool', ['check', 'rules', rules], { encoding: 'utf8' }),

@@ -24,7 +24,7 @@ export async function issueDomainCertificate(
   { publicKey: spki, host }: { readonly publicKey: Buffer; readonly host: string },
   now: number,
 ): Promise<string> {
-  const x509 = loadX509();
+  const x509 = await loadX509();
   const signer = await importKeys(authority.key);
   const publicKey = new x509.PublicKey(spki.toString('base64'));
   const cert = await x509.X509CertificateGenerator.create({
@@ -50,7 +50,7 @@ export async function issueDomainCertificate(
 
 /** Returns a PKCS #10 request for a host in DER. */
 export async function createDomainCsr(key: string, host: string): Promise<Buffer> {
-  const x509 = loadX509();
+  const x509 = await loadX509();
   const name = commonNameOf(host);
   const isCritical = name.length === 0;
   const request = await x509.Pkcs10CertificateRequestGenerator.create({

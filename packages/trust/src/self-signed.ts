@@ -9,7 +9,7 @@ export async function createSelfSignedPair(
   commonName: string,
   dnsNames: readonly string[],
 ): Promise<string> {
-  const x509 = loadX509();
+  const x509 = await loadX509();
   const key = createKey();
   const keys = await importKeys(key);
   const { digitalSignature, keyCertSign } = x509.KeyUsageFlags;

@@ -1,15 +1,13 @@
-/* The index must not export from this file: other packages lack the library's global types. */
-
 import type * as X509 from '@peculiar/x509';
 import { nodeCrypto, publicKeyOf } from './keys.ts';
 
 export const ecdsaP256 = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' };
 
 /** The library is large and seldom needed, so it is loaded on demand. */
-export function loadX509(): typeof X509 {
+export async function loadX509(): Promise<typeof X509> {
   // The library needs the functions that this adds to Reflect.
-  require('reflect-metadata');
-  return require('@peculiar/x509');
+  await import('reflect-metadata');
+  return import('@peculiar/x509');
 }
 
 export async function importKeys(key: string): Promise<CryptoKeyPair> {

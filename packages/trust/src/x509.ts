@@ -21,7 +21,7 @@ export async function createAuthority(
   commonName: string,
   { from, until }: Pick<CertificateContent, 'from' | 'until'>,
 ): Promise<CaKeyPair> {
-  const x509 = loadX509();
+  const x509 = await loadX509();
   const key = createKey();
   const keys = await importKeys(key);
   const cert = await x509.X509CertificateGenerator.createSelfSigned({
@@ -45,7 +45,7 @@ export async function signCertificate(
   authority: CaKeyPair,
   content: CertificateContent,
 ): Promise<string> {
-  const x509 = loadX509();
+  const x509 = await loadX509();
   const keys = await importKeys(authority.key);
   const { clientAuth, serverAuth } = x509.ExtendedKeyUsage;
   const names = [
@@ -79,7 +79,7 @@ export async function reissueWithStartTime(
   pem: string,
   from: number,
 ): Promise<string> {
-  const x509 = loadX509();
+  const x509 = await loadX509();
   const former = new x509.X509Certificate(pem);
   const cert = await x509.X509CertificateGenerator.create({
     serialNumber: createSerialNumber(generationFromSerial(former.serialNumber)),
@@ -97,7 +97,7 @@ export async function reissueWithStartTime(
 
 /** Returns a PKCS #10 request as PEM. It proves that its sender has the private key. */
 export async function createSigningRequest(key: string): Promise<string> {
-  const x509 = loadX509();
+  const x509 = await loadX509();
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
     name: 'O=muster',
     keys: await importKeys(key),
@@ -111,7 +111,7 @@ export async function createSigningRequest(key: string): Promise<string> {
  * @throws {InvalidInputError}
  */
 export async function readSigningRequest(pem: string): Promise<Buffer> {
-  const x509 = loadX509();
+  const x509 = await loadX509();
   const problem = 'request must be a PKCS #10 request in PEM, signed with its own P-256 key';
   try {
     const request = new x509.Pkcs10CertificateRequest(pem);

@@ -1,7 +1,7 @@
 import type { ClockAndLog, MachineOsStatus } from '@muster/core';
 import type { Environment } from '@muster/host';
 import { runProgram } from '@muster/systemd';
-import script from './host-checks.sh';
+import script from './host-checks.sh' with { type: 'text' };
 
 export type HostFindings = Pick<MachineOsStatus, 'otherRebooters' | 'oldDatabases'>;
 

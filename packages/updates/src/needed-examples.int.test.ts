@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { parse } from 'yaml';
 import { runShellCommand } from './shell-command.ts';
 
-const page = readFileSync(join(__dirname, '../../../docs/guides/reboots.md'), 'utf8');
+const page = readFileSync(join(import.meta.dirname, '../../../docs/guides/reboots.md'), 'utf8');
 const examples = [...page.matchAll(/```yaml\n(updates:\n[^]*?)```/g)].map(([, yaml = '']) =>
   String(parse(yaml).updates.needed),
 );

@@ -11,7 +11,7 @@ import { SpoolFile } from '@muster/files/sources/spool';
 import type { BuildCaller, DownloadLine, DownloadRequest } from '@muster/protocol';
 import type { ControlContext } from '../common/context.ts';
 import { RequestError } from '../common/errors.ts';
-import downloadScript from './download.sh';
+import downloadScript from './download.sh' with { type: 'text' };
 import { serverBuilderHost } from './server-build-host.ts';
 import { storeBundleForCaller } from './store-for-caller.ts';
 

@@ -134,7 +134,7 @@ function unitFilesBelow(directory: string): string[] {
 const corpora: readonly (readonly [directory: string, least: number])[] = [
   ['/usr/lib/systemd/system', 0],
   ['/usr/lib/systemd/user', 0],
-  [join(__dirname, '../testing/tricky-units'), 20],
+  [join(import.meta.dirname, '../testing/tricky-units'), 20],
 ];
 
 test.each(corpora)(

@@ -3,10 +3,10 @@ import type { StorageAnswer, StorageProbe } from '@muster/agent';
 import { backupSecretOf, tryOrNull } from '@muster/core';
 import type { BackupGroup, Log } from '@muster/core';
 import { runProgram } from '@muster/systemd';
-import askStorage from '../scripts/ask-storage.sh';
-import directories from '../scripts/directories.sh';
-import restic from '../scripts/restic.sh';
-import sftp from '../scripts/sftp.sh';
+import askStorage from '../scripts/ask-storage.sh' with { type: 'text' };
+import directories from '../scripts/directories.sh' with { type: 'text' };
+import restic from '../scripts/restic.sh' with { type: 'text' };
+import sftp from '../scripts/sftp.sh' with { type: 'text' };
 
 /** systemd would expand the variables of a command line. */
 const script = [directories, sftp, restic, askStorage].join('\n').replaceAll('$', '$$$$');

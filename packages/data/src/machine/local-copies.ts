@@ -4,8 +4,8 @@ import { basename, dirname } from 'node:path';
 import { ConflictError, errorCodeOf } from '@muster/core';
 import type { DataCopy, DirectoryMeasurement, FoundDirectory } from '@muster/core';
 import { runProgram } from '@muster/systemd';
-import copies from '../scripts/copies.sh';
-import directories from '../scripts/directories.sh';
+import copies from '../scripts/copies.sh' with { type: 'text' };
+import directories from '../scripts/directories.sh' with { type: 'text' };
 import { imageFile } from './disk-images.ts';
 
 export const copiesScript = [directories, copies].join('\n');

@@ -1,7 +1,7 @@
 import { ConflictError } from '@muster/core';
 import { runProgram } from '@muster/systemd';
-import directories from '../scripts/directories.sh';
-import removeProject from '../scripts/remove-project.sh';
+import directories from '../scripts/directories.sh' with { type: 'text' };
+import removeProject from '../scripts/remove-project.sh' with { type: 'text' };
 
 export const removeProjectScript = [directories, removeProject].join('\n');
 

@@ -1,5 +1,5 @@
-import directories from './directories.sh';
-import diskImage from './disk-image.sh';
+import directories from './directories.sh' with { type: 'text' };
+import diskImage from './disk-image.sh' with { type: 'text' };
 
 /** The bash script of `DiskMax=`. disk-image.sh describes its arguments. */
 export const diskImageScript = [directories, diskImage].join('\n');

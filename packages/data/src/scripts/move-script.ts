@@ -1,8 +1,8 @@
-import directories from './directories.sh';
-import locks from './locks.sh';
-import markers from './markers.sh';
-import move from './move.sh';
-import startCheck from './start-check.sh';
+import directories from './directories.sh' with { type: 'text' };
+import locks from './locks.sh' with { type: 'text' };
+import markers from './markers.sh' with { type: 'text' };
+import move from './move.sh' with { type: 'text' };
+import startCheck from './start-check.sh' with { type: 'text' };
 
 /** The bash script that runs on both machines of a move. move.sh describes its arguments. */
 export const dataMoveScript = [directories, locks, markers, startCheck, move].join('\n');

@@ -1,12 +1,12 @@
-import record from './backup-record.sh';
-import directories from './directories.sh';
-import locks from './locks.sh';
-import markers from './markers.sh';
-import restic from './restic.sh';
-import restore from './restore.sh';
-import sftp from './sftp.sh';
-import startCheck from './start-check.sh';
-import watchdog from './watchdog.sh';
+import record from './backup-record.sh' with { type: 'text' };
+import directories from './directories.sh' with { type: 'text' };
+import locks from './locks.sh' with { type: 'text' };
+import markers from './markers.sh' with { type: 'text' };
+import restic from './restic.sh' with { type: 'text' };
+import restore from './restore.sh' with { type: 'text' };
+import sftp from './sftp.sh' with { type: 'text' };
+import startCheck from './start-check.sh' with { type: 'text' };
+import watchdog from './watchdog.sh' with { type: 'text' };
 
 const parts = [directories, locks, markers, sftp, restic, watchdog, record, startCheck, restore];
 

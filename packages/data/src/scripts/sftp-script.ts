@@ -1,4 +1,4 @@
-import sftp from './sftp.sh';
+import sftp from './sftp.sh' with { type: 'text' };
 
 /** Defines the bash function `use_sftp_key`, for the scripts of other packages that run restic. */
 export const sftpScript: string = sftp;

@@ -15,7 +15,7 @@ import { step } from './progress.ts';
 import { percentile, seconds } from './row.ts';
 import type { AddRows, Row } from './row.ts';
 
-const repository = resolve(__dirname, '../../../..');
+const repository = resolve(import.meta.dirname, '../../../..');
 
 /** With IDLE_MS it closes idle connections without notice. `/slow` takes longer than any TCP timeout of the proxy. */
 const program = `const body = 'x'.repeat(1000);

@@ -259,7 +259,7 @@ describe('leftovers', () => {
     async (ms) => {
       const lab = new Lab(testLabName('d'));
       const child = spawn('scripts/lab', ['--name', lab.name, 'up', '2', '--no-musterd'], {
-        cwd: resolve(__dirname, '../../../..'),
+        cwd: resolve(import.meta.dirname, '../../../..'),
         stdio: 'ignore',
       });
       await pause(ms);
@@ -343,7 +343,7 @@ async function script(
   args: readonly string[],
 ): Promise<[number | null, string, string]> {
   const child = spawn('scripts/lab', ['--name', name, ...args], {
-    cwd: resolve(__dirname, '../../../..'),
+    cwd: resolve(import.meta.dirname, '../../../..'),
   });
   const texts = ['', ''];
   child.stdout.on('data', (data) => (texts[0] += String(data)));

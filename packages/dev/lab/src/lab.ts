@@ -111,7 +111,7 @@ export interface MachineStatus extends MachineIdentity {
 export type Probed<T> =
   { readonly done: true; readonly value: T } | { readonly done: false; readonly saw: string };
 
-const repository = resolve(__dirname, '../../../..');
+const repository = resolve(import.meta.dirname, '../../../..');
 const probePauseMs = { least: 50, most: 1_000 };
 
 /**

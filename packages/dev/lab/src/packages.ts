@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 
-export const repository = path.resolve(__dirname, '../../../..');
+export const repository = path.resolve(import.meta.dirname, '../../../..');
 export const version: string = JSON.parse(
   readFileSync(`${repository}/package.json`, 'utf8'),
 ).version;

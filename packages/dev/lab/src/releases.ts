@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import type { Cluster } from './cluster.ts';
 import type { Lab } from './lab.ts';
 
-const repository = resolve(__dirname, '../../../..');
+const repository = resolve(import.meta.dirname, '../../../..');
 
 /** The commit of 0.7.0, the only other release that runs beside this checkout. */
 export const previousCommit = '6898ae91a';

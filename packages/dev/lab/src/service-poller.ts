@@ -63,7 +63,7 @@ export class ServicePoller {
   constructor(lab: Lab, ports: readonly number[], addresses: readonly string[]) {
     const command = ['node', '-e', program, ports.join(','), addresses.join(',')];
     this.#child = spawn('scripts/lab', ['--name', lab.name, 'net', ...command], {
-      cwd: resolve(__dirname, '../../../..'),
+      cwd: resolve(import.meta.dirname, '../../../..'),
     });
     this.begun = once(this.#child.stdout, 'data');
     this.#child.stdout.setEncoding('utf8').on('data', (text: string) => (this.#output += text));

@@ -71,7 +71,9 @@ async function runInWorkers(
   };
   const work = (): Promise<void> =>
     new Promise((resolve, reject) => {
-      const worker = fork(__filename, ['--worker', ...args], { execArgv: [largeNursery] });
+      const worker = fork(import.meta.filename, ['--worker', ...args], {
+        execArgv: [...process.execArgv, largeNursery],
+      });
       let served = 0;
       worker.on('message', (outcome: Outcome) => {
         take(outcome);

@@ -1,4 +1,3 @@
-// needs: compiled
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -143,10 +142,12 @@ test('the same seed gives exactly the same trace [nightly]', async () => {
   expect((await run(8)).digest).not.toBe(first.digest);
 });
 
+const node = join(import.meta.dirname, '../../../../scripts/node');
+const program = join(import.meta.dirname, 'main.ts');
+
 test('the command that is printed for a violation gives the same trace [nightly]', async () => {
-  const program = join(__dirname, '../dist/main.js');
   const args = [program, '--first', '7', '--seeds', '1', '--minutes', String(minutes), '--trace'];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { maxBuffer: 1 << 26 });
+  const { stdout } = await promisify(execFile)(node, args, { maxBuffer: 1 << 26 });
   expect(stdout).toContain(`seed 7: the trace has the digest ${(await run(7)).digest}`);
 });
 
@@ -154,8 +155,7 @@ test.each([
   ['--seeds', '0'],
   ['--faults', 'earthquake'],
 ])('%s %s is refused', async (...args) => {
-  const program = join(__dirname, '../dist/main.js');
-  const failed: unknown = await promisify(execFile)(process.execPath, [program, ...args]).catch(
+  const failed: unknown = await promisify(execFile)(node, [program, ...args]).catch(
     (error: unknown) => error,
   );
   expect(failed).toMatchObject({ code: 2 });

@@ -15,15 +15,9 @@ export function storeScript(body: string, folder: string): string {
   const script = join(folder, 'script.cjs');
   // This runs the command, because the library starts a service that would keep jest from ending.
   const esbuild = require.resolve('esbuild/bin/esbuild');
-  const args = [
-    '--bundle',
-    '--minify',
-    '--platform=node',
-    '--target=node26',
-    '--conditions=source',
-  ];
+  const args = ['--bundle', '--minify', '--platform=node', '--target=node26'];
   execFileSync(esbuild, [...args, '--log-level=warning', `--outfile=${script}`], {
-    cwd: __dirname,
+    cwd: import.meta.dirname,
     input: `${imports} (async () => { ${body} })();`,
   });
   return script;

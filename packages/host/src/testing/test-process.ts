@@ -13,15 +13,9 @@ export function bundleScript(contents: string, directory: string): string {
   const script = join(directory, 'script.cjs');
   // This runs the command, because the library starts a service that would keep jest from ending.
   const esbuild = require.resolve('esbuild/bin/esbuild');
-  const args = [
-    '--bundle',
-    '--platform=node',
-    '--conditions=source',
-    '--loader:.sh=text',
-    '--log-level=warning',
-  ];
+  const args = ['--bundle', '--platform=node', '--log-level=warning'];
   execFileSync(esbuild, [...args, '--external:x11', '--external:usocket', `--outfile=${script}`], {
-    cwd: join(__dirname, '../../..'),
+    cwd: join(import.meta.dirname, '../../..'),
     input: contents,
   });
   return script;

@@ -35,7 +35,10 @@ async function respond(url: string, options?: RequestOptions): Promise<IncomingM
 
 /** Starts the proxy with the directives that the guide shows below this heading. */
 async function startWithRecipe(heading: string): Promise<void> {
-  const guide = readFileSync(join(__dirname, '../../../../docs/guides/routes.md'), 'utf8');
+  const guide = readFileSync(
+    join(import.meta.dirname, '../../../../docs/guides/routes.md'),
+    'utf8',
+  );
   const [, lines = ''] = /```text\n([^`]+)```/.exec(guide.split(`# ${heading}\n`)[1] ?? '') ?? [];
   expect(lines).not.toBe('');
   records.set('route-haproxy.a.test', lines);

@@ -21,7 +21,7 @@ const realClock = createClock();
 
 /** Returns a shell command for each HAProxy here: the system's, and that in the lab's root of Debian 13. */
 export function haproxies(): { system: string; command: string }[] {
-  const script = join(__dirname, '../../../../scripts/lab.d/system.sh');
+  const script = join(import.meta.dirname, '../../../../scripts/lab.d/system.sh');
   const root = execFileSync('bash', ['-c', '. "$0"; system_root trixie', script], {
     encoding: 'utf8',
   });
@@ -160,7 +160,10 @@ export class IngressMachine {
    * @param looks - replaces the number of looks for which old workers may stay
    */
   async beginStop(looks = 1000): Promise<void> {
-    const unit = fs.readFileSync(join(__dirname, '../../../../units/proxy/proxy.service'), 'utf8');
+    const unit = fs.readFileSync(
+      join(import.meta.dirname, '../../../../units/proxy/proxy.service'),
+      'utf8',
+    );
     for (const [line] of unit.replaceAll('\\\n', ' ').matchAll(/(?<=^ExecStop=-).*\.sock.*/gm)) {
       const command = line
         .replaceAll('$$', '$')

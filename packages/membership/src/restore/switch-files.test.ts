@@ -100,6 +100,9 @@ test('neither service starts on half a switch', async () => {
   await expect(loadConfig({ flags, env: {}, home: top })).rejects.toThrow(
     restoreInterruptedMessage,
   );
-  const unit = readFileSync(join(__dirname, '../../../../packaging/muster-etcd.service'), 'utf8');
+  const unit = readFileSync(
+    join(import.meta.dirname, '../../../../packaging/muster-etcd.service'),
+    'utf8',
+  );
   expect(unit).toContain(`\nConditionPathExists=!${pendingRestorePath('/var/lib/muster')}\n`);
 });

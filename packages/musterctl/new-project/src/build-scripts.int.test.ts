@@ -24,7 +24,7 @@ import type { Files } from '@muster/project-files/testing';
 
 jest.setTimeout(600_000);
 
-const parts = path.join(__dirname, '../templates/parts');
+const parts = path.join(import.meta.dirname, '../templates/parts');
 const installed = 'Installing the dependencies';
 const reused = 'The dependencies are unchanged';
 let root: string;

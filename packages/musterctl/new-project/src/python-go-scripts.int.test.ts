@@ -12,7 +12,7 @@ import type { Files } from '@muster/project-files/testing';
 
 jest.setTimeout(300_000);
 
-const parts = path.join(__dirname, '../templates/parts');
+const parts = path.join(import.meta.dirname, '../templates/parts');
 const python = `${parts}/python-build/units/scripts`;
 let root: string;
 

@@ -10,7 +10,7 @@ import { writeFiles } from '@muster/project-files/testing';
 
 jest.setTimeout(600_000);
 
-const script = path.join(__dirname, '../templates/nextjs/units/scripts/start-nextjs.mjs');
+const script = path.join(import.meta.dirname, '../templates/nextjs/units/scripts/start-nextjs.mjs');
 const read = (variable: string): string =>
   `require('fs').readFileSync(process.env.${variable}, 'utf8')`;
 const page = (variable: string): string => `export default () => <p>{${read(variable)}}</p>;`;

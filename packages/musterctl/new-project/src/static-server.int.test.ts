@@ -12,7 +12,10 @@ import type { Files } from '@muster/project-files/testing';
 import { fillTemplateText } from './stack-templates.ts';
 import type { TemplateValues } from './stack-templates.ts';
 
-const template = readFileSync(path.join(__dirname, '../templates/static/units/Caddyfile'), 'utf8');
+const template = readFileSync(
+  path.join(import.meta.dirname, '../templates/static/units/Caddyfile'),
+  'utf8',
+);
 let root: string;
 let caddy: ChildProcess;
 

@@ -1,10 +1,10 @@
 import { resticScript, sftpScript } from '@muster/data';
-import aptScript from './apt.sh';
-import changeScript from './change-host.sh';
-import inspectScript from './inspect-host.sh';
-import localMusterdScript from './local-musterd.sh';
-import receiveScript from './receive-files.sh';
-import restoreScript from './restore-host.sh';
+import aptScript from './apt.sh' with { type: 'text' };
+import changeScript from './change-host.sh' with { type: 'text' };
+import inspectScript from './inspect-host.sh' with { type: 'text' };
+import localMusterdScript from './local-musterd.sh' with { type: 'text' };
+import receiveScript from './receive-files.sh' with { type: 'text' };
+import restoreScript from './restore-host.sh' with { type: 'text' };
 
 /** The steps of inspect-host.sh, with the minutes that each may take. */
 const inspectMinutes = {

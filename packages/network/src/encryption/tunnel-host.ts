@@ -8,7 +8,7 @@ import type { TunnelPeer, TunnelStage } from '@muster/core';
 import { isOwnAddress, readFileIfPresent, writeFileAtomically } from '@muster/host';
 import type { Config } from '@muster/host';
 import { runProgram } from '@muster/systemd';
-import script from './tunnel.sh';
+import script from './tunnel.sh' with { type: 'text' };
 
 export class TunnelError extends MusterError {
   readonly code = 'tunnel';

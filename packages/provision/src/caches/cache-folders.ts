@@ -2,7 +2,7 @@ import { lstat, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCodeOf } from '@muster/core';
 import { runProgram } from '@muster/systemd';
-import script from './cache-folder.sh';
+import script from './cache-folder.sh' with { type: 'text' };
 
 export interface CacheFolder {
   readonly kind: 'build' | 'image-build' | 'sync' | 'restic';

@@ -20,8 +20,6 @@ beforeAll(() => {
   const args = [
     '--bundle',
     '--platform=node',
-    '--conditions=source',
-    '--loader:.sh=text',
     '--external:x11',
     '--external:usocket',
     '--log-level=warning',

@@ -1,13 +1,13 @@
 import { basename, dirname, join } from 'node:path';
 import * as fc from 'fast-check';
-import { Root } from 'protobufjs';
+import protobuf from 'protobufjs';
 import { decodeTxnResponse, decodeWatchResponse } from './responses.ts';
 import { encodeTxnRequest } from './txn-request.ts';
 import type { StoredKey } from '../store/store.ts';
 
 // The reference is protobufjs with the definitions that come with etcd3.
 const definitions = join(dirname(require.resolve('etcd3/package.json')), 'proto');
-const root = new Root();
+const root = new protobuf.Root();
 root.resolvePath = (_, file) => join(definitions, basename(file));
 root.loadSync('rpc.proto', { keepCase: true });
 

@@ -1,4 +1,4 @@
-import { util } from 'protobufjs/minimal.js';
+import protobuf from 'protobufjs/minimal.js';
 import type { Long } from 'protobufjs/minimal.js';
 
 /**
@@ -7,7 +7,7 @@ import type { Long } from 'protobufjs/minimal.js';
  * optimizing compiler busy, and in memory, on an idle machine.
  */
 export function printLongsWithBigInt(): void {
-  util.Long.prototype.toString = function (this: Long, radix?: number): string {
+  protobuf.util.Long.prototype.toString = function (this: Long, radix?: number): string {
     const signed = (BigInt(this.high | 0) << 32n) | BigInt(this.low >>> 0);
     return (this.unsigned ? BigInt.asUintN(64, signed) : signed).toString(radix);
   };

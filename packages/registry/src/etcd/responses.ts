@@ -1,5 +1,5 @@
 import type { Revision } from '@muster/core';
-import { Reader } from 'protobufjs/minimal.js';
+import protobuf from 'protobufjs/minimal.js';
 import { revisionFromInt64 } from './etcd-messages.ts';
 import type { KeyEvent, RangePage, StoredKey, TxnResult } from '../store/store.ts';
 
@@ -22,7 +22,7 @@ export interface WatchResponse {
 }
 
 export function decodeTxnResponse(bytes: Buffer): TxnResult {
-  const reader = Reader.create(bytes);
+  const reader = protobuf.Reader.create(bytes);
   const gets: RangePage[] = [];
   const result = { succeeded: false, revision: 0, gets };
   while (reader.pos < reader.len) {
@@ -37,7 +37,7 @@ export function decodeTxnResponse(bytes: Buffer): TxnResult {
 }
 
 export function decodeWatchResponse(bytes: Buffer): WatchResponse {
-  const reader = Reader.create(bytes);
+  const reader = protobuf.Reader.create(bytes);
   const response: WatchResponse = {
     revision: 0,
     watchId: 0,
@@ -64,7 +64,7 @@ export function decodeWatchResponse(bytes: Buffer): WatchResponse {
   return response;
 }
 
-function readHeader(reader: Reader): Revision {
+function readHeader(reader: protobuf.Reader): Revision {
   let revision = 0;
   for (const end = readEnd(reader); reader.pos < end;) {
     const tag = reader.uint32();
@@ -75,7 +75,7 @@ function readHeader(reader: Reader): Revision {
 }
 
 /** Decodes the result of one operation, and adds it to `gets` if the operation was a read. */
-function readResponseOp(reader: Reader, gets: RangePage[]): void {
+function readResponseOp(reader: protobuf.Reader, gets: RangePage[]): void {
   for (const end = readEnd(reader); reader.pos < end;) {
     const tag = reader.uint32();
     if (tag >>> 3 === 1) gets.push(readPage(reader));
@@ -83,7 +83,7 @@ function readResponseOp(reader: Reader, gets: RangePage[]): void {
   }
 }
 
-function readPage(reader: Reader): RangePage {
+function readPage(reader: protobuf.Reader): RangePage {
   const keys: StoredKey[] = [];
   const page = { keys, more: false, count: 0 };
   for (const end = readEnd(reader); reader.pos < end;) {
@@ -97,7 +97,7 @@ function readPage(reader: Reader): RangePage {
   return page;
 }
 
-function readEvent(reader: Reader): KeyEvent {
+function readEvent(reader: protobuf.Reader): KeyEvent {
   let isDelete = false;
   let stored: StoredKey | null = null;
   let before: StoredKey | null = null;
@@ -116,7 +116,7 @@ function readEvent(reader: Reader): KeyEvent {
   return before === null ? event : { ...event, before };
 }
 
-function readKey(reader: Reader): StoredKey {
+function readKey(reader: protobuf.Reader): StoredKey {
   let key = '';
   let value = '';
   let createRevision = 0;
@@ -136,19 +136,19 @@ function readKey(reader: Reader): StoredKey {
 }
 
 /** Reads the length of a nested message, and returns the position of its end. */
-function readEnd(reader: Reader): number {
+function readEnd(reader: protobuf.Reader): number {
   const end = reader.uint32() + reader.pos;
   if (end > reader.len) throw new RangeError('a message is cut off');
   return end;
 }
 
-function readNumber(reader: Reader): number {
+function readNumber(reader: protobuf.Reader): number {
   const { low, high } = reader.int64();
   // Without this shortcut, V8 would keep even small revisions as floating-point numbers.
   return high === 0 && low >= 0 ? low : revisionFromInt64(high * 2 ** 32 + (low >>> 0));
 }
 
-function readLease(reader: Reader): string | null {
+function readLease(reader: protobuf.Reader): string | null {
   const { low, high } = reader.int64();
   return low === 0 && high === 0 ? null : String((BigInt(high) << 32n) | BigInt(low >>> 0));
 }

@@ -1,4 +1,4 @@
-import { Writer } from 'protobufjs/minimal.js';
+import protobuf from 'protobufjs/minimal.js';
 import type { Long } from 'protobufjs/minimal.js';
 import type { Compare, Delete, Get, Put, Txn } from '../store/store.ts';
 
@@ -17,7 +17,7 @@ const sortByModRevision = 3;
 
 /** Encodes a `TxnRequest`. The numbers of its fields are in etcd3's `rpc.proto`. */
 export function encodeTxnRequest({ compare = [], success, failure = [] }: Txn): Uint8Array {
-  const writer = Writer.create();
+  const writer = protobuf.Writer.create();
   for (const each of compare) writeCompare(writer.uint32(sized(1)).fork(), each).ldelim();
   for (const op of success) writeOp(writer.uint32(sized(2)).fork(), op).ldelim();
   for (const op of failure) writeOp(writer.uint32(sized(3)).fork(), op).ldelim();
@@ -25,13 +25,13 @@ export function encodeTxnRequest({ compare = [], success, failure = [] }: Txn): 
 }
 
 /** Encodes a compare. Its field `result` is omitted, which means "equal". */
-function writeCompare(writer: Writer, compare: Compare): Writer {
+function writeCompare(writer: protobuf.Writer, compare: Compare): protobuf.Writer {
   const { target, field } = targets[compare.target];
   writer.uint32(varint(2)).uint32(target).uint32(sized(3)).string(compare.key);
   return writer.uint32(varint(field)).int64(compare.equals ?? 0);
 }
 
-function writeOp(writer: Writer, op: Put | Delete | Get): Writer {
+function writeOp(writer: protobuf.Writer, op: Put | Delete | Get): protobuf.Writer {
   switch (op.type) {
     case 'get':
       return writeGet(writer.uint32(sized(1)).fork(), op).ldelim();
@@ -42,7 +42,10 @@ function writeOp(writer: Writer, op: Put | Delete | Get): Writer {
   }
 }
 
-function writePut(writer: Writer, { key, value, lease, keepsLease }: Put): Writer {
+function writePut(
+  writer: protobuf.Writer,
+  { key, value, lease, keepsLease }: Put,
+): protobuf.Writer {
   writer.uint32(sized(1)).string(key).uint32(sized(2)).string(value);
   if (keepsLease === true) return writer.uint32(varint(6)).bool(true);
   return lease === null ? writer : writer.uint32(varint(3)).int64(toLong(lease));
@@ -54,7 +57,7 @@ function toLong(digits: string): Long {
   return { low: Number(value & 0xffff_ffffn), high: Number(value >> 32n), unsigned: false };
 }
 
-function writeGet(writer: Writer, get: Get): Writer {
+function writeGet(writer: protobuf.Writer, get: Get): protobuf.Writer {
   const { range, limit, revision, newestFirst, isSerializable } = get;
   writer.uint32(sized(1)).string(range.key);
   if (range.end !== null) writer.uint32(sized(2)).string(range.end);

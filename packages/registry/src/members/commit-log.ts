@@ -1,6 +1,6 @@
 import { open, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { Reader, Writer } from 'protobufjs/minimal.js';
+import protobuf from 'protobufjs/minimal.js';
 
 /*
  * A segment of etcd's write-ahead log is a series of frames, followed by zeros. A frame has 8 bytes
@@ -41,7 +41,7 @@ export async function markRaftLogCommitted(data: string): Promise<number> {
   // Raft's state has the term (1), the vote (2) and the committed index (3). The vote is dropped.
   const { 1: term = 0, 3: commit = 0 } = state.numbers;
   if (lastIndex > commit) {
-    const next = Writer.create().uint32(8).uint64(term).uint32(24).uint64(lastIndex);
+    const next = protobuf.Writer.create().uint32(8).uint64(term).uint32(24).uint64(lastIndex);
     const frame = stateFrame(next.finish(), crc);
     const file = await open(path, 'r+');
     try {
@@ -66,7 +66,7 @@ function indexIn(name: string): number {
 
 /** Decodes a protobuf message into its numbers, indexed by field, and its only field of bytes. */
 function fieldsOf(message: Uint8Array): { numbers: number[]; bytes: Uint8Array } {
-  const reader = Reader.create(message);
+  const reader = protobuf.Reader.create(message);
   const numbers: number[] = [];
   let bytes: Uint8Array = new Uint8Array();
   while (reader.pos < reader.len) {
@@ -78,7 +78,7 @@ function fieldsOf(message: Uint8Array): { numbers: number[]; bytes: Uint8Array }
 }
 
 function stateFrame(state: Uint8Array, crcBefore: number): Buffer {
-  const typed = Writer.create().uint32(8).uint32(recordTypes.state);
+  const typed = protobuf.Writer.create().uint32(8).uint32(recordTypes.state);
   const record = typed.uint32(16).uint32(crc32c(state, crcBefore)).uint32(26).bytes(state).finish();
   const padding = paddingOf(record.length);
   const frame = Buffer.alloc(headerBytes + record.length + padding);

@@ -39,7 +39,7 @@ import type { Delete, Put } from '../store/store.ts';
  * hold such values, so add a new field or kind there, but never change what is already there.
  */
 const keys = createKeyBuilder('/muster');
-const samples = readFileSync(`${__dirname}/samples.txt`, 'utf8')
+const samples = readFileSync(`${import.meta.dirname}/samples.txt`, 'utf8')
   .trimEnd()
   .split('\n')
   .map((line) => ({ key: line.split(' ', 1).join(), value: line.slice(line.indexOf(' ') + 1) }));

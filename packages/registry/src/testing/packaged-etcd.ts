@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 
 /** Returns the directory with the `etcd` and `etcdutl` of muster's packages. It may download them. */
 export async function packagedEtcd(): Promise<string> {
-  const script = resolve(__dirname, '../../../../scripts/package');
+  const script = resolve(import.meta.dirname, '../../../../scripts/package');
   const { stdout } = await promisify(execFile)(script, ['--etcd']);
   return stdout.trim();
 }

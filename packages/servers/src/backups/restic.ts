@@ -3,7 +3,7 @@ import { withoutUrlSecrets } from '@muster/core/recovery';
 import type { ResticVariables } from '@muster/core/recovery';
 import { sftpScript } from '@muster/data';
 import { runProgram } from '@muster/systemd';
-import runRestic from './run-restic.sh';
+import runRestic from './run-restic.sh' with { type: 'text' };
 
 interface ResticOptions {
   /** The default is short, because restic retries an unreachable storage for 15 minutes. */

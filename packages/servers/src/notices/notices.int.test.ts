@@ -131,7 +131,10 @@ test('a worker follows a restore, and the old only server steps down when it boo
     expect(await leaderKey()).toBe(0);
     await old.daemon.stop();
   }
-  const unit = readFileSync(join(__dirname, '../../../../packaging/muster-etcd.service'), 'utf8');
+  const unit = readFileSync(
+    join(import.meta.dirname, '../../../../packaging/muster-etcd.service'),
+    'utf8',
+  );
   const barriers = [...unit.matchAll(/^ConditionPathExists=!\/var\/lib\/muster\/(.*)$/gm)];
   expect(barriers.filter(([, name = '']) => existsSync(join(old.state, name)))).toHaveLength(1);
 });

@@ -29,7 +29,7 @@ import { installedEtcdVersion } from '../members/etcd-version.ts';
 import { LocalEtcd } from '../members/local-etcd.ts';
 import { ensureMachineKey, saveCertificates } from '../members/own-certificates.ts';
 
-const unitFile = resolve(__dirname, '../../../../packaging/muster-etcd.service');
+const unitFile = resolve(import.meta.dirname, '../../../../packaging/muster-etcd.service');
 
 export async function until(what: string, probe: () => Promise<boolean> | boolean): Promise<void> {
   for (const end = Date.now() + 90_000; ; await sleep(100)) {

@@ -5,7 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { ManagedUnitFiles } from './unit-files.ts';
 
-const snippet = readFileSync(join(__dirname, '../../../../packaging/needrestart.conf'), 'utf8');
+const snippet = readFileSync(
+  join(import.meta.dirname, '../../../../packaging/needrestart.conf'),
+  'utf8',
+);
 const directory = mkdtempSync(join(tmpdir(), 'muster-needrestart-'));
 afterAll(() => rmSync(directory, { recursive: true }));
 

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { leaseGuardUnitName } from '../files/lease-binding.ts';
-import leaseGuardScript from './lease-guard.sh';
+import leaseGuardScript from './lease-guard.sh' with { type: 'text' };
 
 let directory: string;
 

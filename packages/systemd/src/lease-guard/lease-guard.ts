@@ -13,7 +13,7 @@ import type { LeaseDeadlines, Revision } from '@muster/core';
 import { epochFilePath, leaseGuardUnitName } from '../files/lease-binding.ts';
 import { replaceFile, replaceFileUsingSpare, spareFileSuffix } from '../files/replace-file.ts';
 import { leaseGuardUnitText } from './guard-unit.ts';
-import leaseGuardScript from './lease-guard.sh';
+import leaseGuardScript from './lease-guard.sh' with { type: 'text' };
 
 export interface LeaseGuardOptions {
   /** A directory of musterd that a reboot empties. */

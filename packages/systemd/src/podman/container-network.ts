@@ -7,7 +7,7 @@ import { escapeSpecifiers } from '../files/lease-binding.ts';
 import { replaceFile } from '../files/replace-file.ts';
 import { runProgram } from '../programs/run-program.ts';
 import type { ProgramOptions } from '../programs/run-program.ts';
-import script from './container-network.sh';
+import script from './container-network.sh' with { type: 'text' };
 import { PodmanError } from './podman-error.ts';
 
 const repairEveryMs = 15_000;

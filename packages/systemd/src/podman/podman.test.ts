@@ -16,7 +16,7 @@ import { bundleImageRepository } from '@muster/core/files';
 import { Podman } from './podman.ts';
 
 const source = { unit: 'web@1.service', hash: 'a'.repeat(40), text: '[Container]\nImage=web:1\n' };
-const recorded = `cp '${join(__dirname, '../testing/quadlet-output')}'/* "$2"`;
+const recorded = `cp '${join(import.meta.dirname, '../testing/quadlet-output')}'/* "$2"`;
 
 let directory: string;
 let podman: Podman;

@@ -5,7 +5,7 @@ import { PodmanError } from '../podman/podman-error.ts';
 import { commandTimeoutMs, runProgram } from '../programs/run-program.ts';
 import { execStopTimeoutMs, parseOptionLines, quoteExecWords } from './run-services.ts';
 import type { ExecServiceUnits } from './run-services.ts';
-import stopScript from './stop-exec.sh';
+import stopScript from './stop-exec.sh' with { type: 'text' };
 
 interface ContainerCommand extends Pick<ExecRequest, 'terminal'> {
   readonly unit: string;

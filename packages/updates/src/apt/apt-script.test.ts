@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process';
-import aptScript from './apt.sh';
+import aptScript from './apt.sh' with { type: 'text' };
 
 test('an unknown step fails before it touches the directories', () => {
   const args = ['instal', '1', 'all', '/dev/null/copy', '/dev/null/logs'];

@@ -10,10 +10,10 @@ import {
   describeFreezeFailure,
   describeInstallFailure,
 } from './apt-errors.ts';
-import aptScript from './apt.sh';
-import freezeFunctions from './freeze.sh';
-import releaseFunctions from './release.sh';
-import spaceFunctions from './space.sh';
+import aptScript from './apt.sh' with { type: 'text' };
+import freezeFunctions from './freeze.sh' with { type: 'text' };
+import releaseFunctions from './release.sh' with { type: 'text' };
+import spaceFunctions from './space.sh' with { type: 'text' };
 
 interface Choices extends Pick<PackageUpdates, 'skipped' | 'release' | 'upgrade'> {
   /** Why this machine could not take an upgrade back. */

@@ -4,16 +4,16 @@ import { uptime } from 'node:os';
 import { writeFileAtomically } from '@muster/host';
 import type { Environment } from '@muster/host';
 import { runProgram } from '@muster/systemd';
-import base from './base.pl';
-import grub from './grub.pl';
-import guard from './guard.pl';
-import keep from './keep.pl';
-import main from './main.pl';
-import network from './network.pl';
-import restore from './restore.pl';
-import shutdown from './shutdown.pl';
-import sticky from './sticky.pl';
-import witness from './witness.pl';
+import base from './base.pl' with { type: 'text' };
+import grub from './grub.pl' with { type: 'text' };
+import guard from './guard.pl' with { type: 'text' };
+import keep from './keep.pl' with { type: 'text' };
+import main from './main.pl' with { type: 'text' };
+import network from './network.pl' with { type: 'text' };
+import restore from './restore.pl' with { type: 'text' };
+import shutdown from './shutdown.pl' with { type: 'text' };
+import sticky from './sticky.pl' with { type: 'text' };
+import witness from './witness.pl' with { type: 'text' };
 
 export interface UndoRefusal {
   /** docs/reference/updates.md explains the codes. */

@@ -7,7 +7,7 @@ import type { Visit } from './visit.ts';
 
 const programs = {
   browser: `${repository}/packages/dev/bench/src/blue-green/browser-client.mjs`,
-  requests: `${__dirname}/request-client.js`,
+  requests: `${import.meta.dirname}/request-client.ts`,
 };
 
 /** Controls `browser-client.mjs` or `request-client.ts`, which runs in the lab's network. */

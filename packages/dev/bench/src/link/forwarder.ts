@@ -10,7 +10,11 @@ export async function startForwarder(
   forwards: readonly Forward[],
   start: (command: readonly string[]) => ChildProcessWithoutNullStreams,
 ): Promise<ChildProcessWithoutNullStreams> {
-  const child = start([process.execPath, `${__dirname}/main.js`, JSON.stringify(forwards)]);
+  const child = start([
+    process.execPath,
+    `${import.meta.dirname}/main.ts`,
+    JSON.stringify(forwards),
+  ]);
   child.stderr.pipe(process.stderr);
   await Promise.race([
     once(child.stdout, 'data'),

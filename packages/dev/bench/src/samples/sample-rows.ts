@@ -28,9 +28,10 @@ export async function sampleRows(lab: Lab, add: AddRows): Promise<void> {
     'env',
     ...mallocSettings(),
     process.execPath,
+    ...process.execArgv,
     '--expose-gc',
     '--max-semi-space-size=2',
-    join(__dirname, 'main.js'),
+    join(import.meta.dirname, 'main.ts'),
   ];
   const cost: SamplerCost = JSON.parse(
     await lab.net(...program, `/proc/${pid}/root`, endpoint, id, ...names),

@@ -1,4 +1,4 @@
-// needs: compiled etcd
+// needs: etcd
 // suite: nightly
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
@@ -7,9 +7,9 @@ import { promisify } from 'node:util';
 // A run takes longer if the machine is busy.
 jest.setTimeout(300_000);
 
-const program = join(__dirname, '../../dist/scale/main.js');
-const run = (...args: readonly string[]) =>
-  promisify(execFile)(process.execPath, [program, ...args]);
+const node = join(import.meta.dirname, '../../../../../scripts/node');
+const program = join(import.meta.dirname, 'main.ts');
+const run = (...args: readonly string[]) => promisify(execFile)(node, [program, ...args]);
 
 test('a few simulated machines run units of every kind, and the table says so', async () => {
   const cases = 'basic,latency,list,conflicts,affinity,global,churn,unschedulable,failing,use';

@@ -13,10 +13,10 @@ export class SimulatorProcess {
   /** @param profileIn - directory for a CPU profile; null: no profile */
   constructor(profileIn: string | null) {
     const profiling = profileIn === null ? [] : ['--cpu-prof', `--cpu-prof-dir=${profileIn}`];
-    const program = join(__dirname, 'main.js');
+    const program = join(import.meta.dirname, 'main.ts');
     // With the default young generation, long collections would stop all its machines at once.
     const execArgv = ['--min-semi-space-size=128', '--max-semi-space-size=128', ...profiling];
-    this.#child = fork(program, ['--simulator'], { execArgv });
+    this.#child = fork(program, ['--simulator'], { execArgv: [...process.execArgv, ...execArgv] });
   }
 
   get pid(): number {

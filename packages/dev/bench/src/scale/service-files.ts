@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
-export const repository = resolve(__dirname, '../../../../..');
+export const repository = resolve(import.meta.dirname, '../../../../..');
 
 function read(service: string): string {
   return readFileSync(join(repository, 'packaging', service), 'utf8');

@@ -10,7 +10,7 @@ import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 
 jest.setTimeout(300_000);
 
-const wrapper = path.resolve(__dirname, '../../../../../scripts/musterctl');
+const wrapper = path.resolve(import.meta.dirname, '../../../../../scripts/musterctl');
 const ownNetwork = readlinkSync('/proc/self/ns/net');
 
 let cluster: Cluster;

@@ -14,7 +14,7 @@ import { useSharedCluster } from '@muster/lab/testing/shared-cluster';
 
 jest.setTimeout(300_000);
 
-const repository = path.resolve(__dirname, '../../../../..');
+const repository = path.resolve(import.meta.dirname, '../../../../..');
 
 let cluster: Cluster;
 let machines: readonly MachineStatus[];

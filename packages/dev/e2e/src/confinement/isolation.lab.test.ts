@@ -28,7 +28,7 @@ const service = (command: string, more = ''): string =>
 function machineSetup(machine: number, etcd: string): string {
   const echo = `[Service]\nExecStart=${probe} serve ${foreign} ${granted} ${own} ${unowned} 80`;
   return `${installation()}; cp -rL ${etcd} /usr/lib/muster
-    ${put(probe, readFileSync(`${__dirname}/isolation-probe.sh`, 'utf8'))} chmod +x ${probe}
+    ${put(probe, readFileSync(`${import.meta.dirname}/isolation-probe.sh`, 'utf8'))} chmod +x ${probe}
     ${put('/etc/systemd/system/echo.service', echo)} systemctl start echo
     ip address add fd57::${machine}/64 dev eth0 nodad
     nft add table inet other
@@ -67,7 +67,7 @@ async function watched(): Promise<string> {
 
 describe.each(labSystems)('network isolation on %s', (system) => {
   beforeAll(async () => {
-    const cwd = resolve(__dirname, '../../../../..');
+    const cwd = resolve(import.meta.dirname, '../../../../..');
     const etcd = execSync('scripts/package --etcd', { cwd, encoding: 'utf8' }).trim();
     await lab.up(2, { system, etcd: 0, binds: [etcd], netAdmin: true });
     await Promise.all([1, 2].map((machine) => lab.sh(machine, machineSetup(machine, etcd))));

@@ -24,7 +24,7 @@ const limits = {
 };
 const confine = (name: string, text: string) => confineUnit(name, text, limits, null).text;
 const manual = readFileSync(
-  join(__dirname, '../../../../../docs/reference/generated/sandbox-options.md'),
+  join(import.meta.dirname, '../../../../../docs/reference/generated/sandbox-options.md'),
   'utf8',
 );
 

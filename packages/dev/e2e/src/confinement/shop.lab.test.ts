@@ -10,7 +10,7 @@ import { Lab, labSystems, untilText } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 
-const units = resolve(__dirname, '../../../../../units');
+const units = resolve(import.meta.dirname, '../../../../../units');
 const lab = new Lab();
 const admin = (command: string): Promise<string> => lab.sh(1, `musterctl ${command}`);
 const asDeployer = 'musterctl --cluster /root/ci';

@@ -48,7 +48,7 @@ beforeAll(async () => {
   cluster = await podmanCluster(2, lab);
   await pushDebianImage(lab);
   const proxy = readFileSync(
-    resolve(__dirname, '../../../../../units/proxy/proxy.service'),
+    resolve(import.meta.dirname, '../../../../../units/proxy/proxy.service'),
     'utf8',
   );
   await put('proxy', { 'proxy.service': proxy });

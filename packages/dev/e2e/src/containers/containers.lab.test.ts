@@ -67,8 +67,10 @@ test('a template with a volume and a network starts without a daemon-reload', as
     'shop.network': '[Network]\nSubnet=172.21.0.0/24\n',
     'data.volume': '[Volume]\n',
     'hello@.container':
-      readFileSync(resolve(__dirname, '../../../../../units/hello/hello@.container'), 'utf8') +
-      onFirst,
+      readFileSync(
+        resolve(import.meta.dirname, '../../../../../units/hello/hello@.container'),
+        'utf8',
+      ) + onFirst,
   });
   const said = await ctl('start web@{1..2}.container hello@1');
   expect(

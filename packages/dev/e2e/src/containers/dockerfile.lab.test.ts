@@ -12,7 +12,7 @@ jest.setTimeout(600_000);
 
 // These images are built where musterctl runs. image-builds.lab.test.ts has those of a machine.
 
-const proxy = resolve(__dirname, '../../../../../units/proxy');
+const proxy = resolve(import.meta.dirname, '../../../../../units/proxy');
 const lab = new Lab(testLabName('dkf'));
 const test = sequenceIn(lab);
 

@@ -11,8 +11,8 @@ import { sequenceIn } from '@muster/lab/testing/sequence';
 
 jest.setTimeout(600_000);
 
-const proxy = resolve(__dirname, '../../../../../units/proxy');
-const guide = resolve(__dirname, '../../../../../docs/guides/database.md');
+const proxy = resolve(import.meta.dirname, '../../../../../units/proxy');
+const guide = resolve(import.meta.dirname, '../../../../../docs/guides/database.md');
 const lab = new Lab(testLabName('dbt'));
 const test = sequenceIn(lab);
 

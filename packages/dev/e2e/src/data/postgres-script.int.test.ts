@@ -127,7 +127,7 @@ let backup: string;
 beforeAll(async () => {
   fs.chmodSync(top, 0o755);
   fs.mkdirSync(join(top, 'bin'));
-  fs.copyFileSync(resolve(__dirname, '../../../../../units/shop/db/postgres.sh'), script);
+  fs.copyFileSync(resolve(import.meta.dirname, '../../../../../units/shop/db/postgres.sh'), script);
   await Promise.all([start('source'), start('target')]);
 
   const problems = sql('source', `SET client_min_messages = error; ${schema}`);

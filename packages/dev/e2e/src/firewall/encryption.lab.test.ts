@@ -16,7 +16,7 @@ jest.setTimeout(600_000);
 
 const lab = new Lab();
 const test = sequenceIn(lab);
-const units = resolve(__dirname, '../../../../../units');
+const units = resolve(import.meta.dirname, '../../../../../units');
 let cluster: Cluster;
 
 const admin = (command: string) => lab.sh(1, `musterctl ${command} 2>&1`);

@@ -15,7 +15,7 @@ jest.setTimeout(1_200_000);
 
 const lab = new Lab();
 const test = sequenceIn(lab);
-const units = resolve(__dirname, '../../../../../units');
+const units = resolve(import.meta.dirname, '../../../../../units');
 const addresses = new Map<number, string>();
 let pg: PostgresLab;
 

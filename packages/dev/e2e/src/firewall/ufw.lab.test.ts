@@ -21,7 +21,10 @@ const rules = `table ip filter {
 
 test('status follows the rules of ufw, until it is disabled', async () => {
   const cluster = await Cluster.up(1, { ...longLease, system: 'trixie', netAdmin: true }, lab);
-  const file = readFileSync(join(__dirname, '../../../../../units/proxy/proxy.service'), 'utf8');
+  const file = readFileSync(
+    join(import.meta.dirname, '../../../../../units/proxy/proxy.service'),
+    'utf8',
+  );
   await cluster.launch([{ name: 'proxy.service', file }]);
   const closedPorts = async (): Promise<string> =>
     (await lab.sh(1, 'musterctl status')).match(/(?<=ufw allow )\d+/g)?.join() ?? 'none';

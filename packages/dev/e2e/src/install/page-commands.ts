@@ -35,7 +35,7 @@ export class PageCommands {
 
   /** @param pages - paths below `docs` */
   constructor(lab: Lab, pages: readonly string[]) {
-    const docs = resolve(__dirname, '../../../../../docs');
+    const docs = resolve(import.meta.dirname, '../../../../../docs');
     this.#lab = lab;
     this.#left = new Set(
       pages.flatMap((page) => commandsIn(readFileSync(resolve(docs, page), 'utf8'))),

@@ -30,7 +30,10 @@ type Recipe = keyof typeof recipes;
 /** Returns the recipe's block of code that begins with `start`. */
 function block(recipe: Recipe, start: string): string {
   const { guide, word } = recipes[recipe];
-  const page = readFileSync(resolve(__dirname, `../../../../../docs/guides/${guide}.md`), 'utf8');
+  const page = readFileSync(
+    resolve(import.meta.dirname, `../../../../../docs/guides/${guide}.md`),
+    'utf8',
+  );
   const [text = ''] = new RegExp(`^#+ .*${word}[^]*`, 'm').exec(page) ?? [];
   const blocks = [...text.matchAll(/^```\w+\n(.*?)^```$/gms)].map(([, code = '']) => code);
   const found = blocks.find((code) => code.startsWith(start));
@@ -45,7 +48,7 @@ function copyFiles(recipe: Recipe, paths: readonly string[], machine = 1): Promi
 
 /** Copies a file below units/ into a folder below /srv, and fills in its placeholders. */
 function copyExample(path: string, folder: string): Promise<void> {
-  const text = readFileSync(resolve(__dirname, '../../../../../units', path), 'utf8');
+  const text = readFileSync(resolve(import.meta.dirname, '../../../../../units', path), 'utf8');
   const filled = text.replace(/\w+/g, (word) => words.get(word) ?? word);
   return putFiles(lab, 1, { [resolve('/srv', folder, basename(path))]: filled });
 }

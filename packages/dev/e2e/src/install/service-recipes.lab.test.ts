@@ -12,7 +12,7 @@ import { mirrorDebian } from '../packaging/debian-mirror.ts';
 
 jest.setTimeout(300_000);
 
-const root = resolve(__dirname, '../../../../..');
+const root = resolve(import.meta.dirname, '../../../../..');
 const units = `${root}/units`;
 const page = readFileSync(`${root}/docs/guides/recipes.md`, 'utf8');
 const machines = [1, 2];

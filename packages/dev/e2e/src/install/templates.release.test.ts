@@ -9,7 +9,7 @@ import { Lab, longLease } from '@muster/lab/lab';
 jest.setTimeout(900_000);
 
 const { TEST_TEMPLATE_DEBS: debs = '', TEST_TEMPLATE_NEXT: next = '' } = process.env;
-const proxy = resolve(__dirname, '../../../../../units/proxy');
+const proxy = resolve(import.meta.dirname, '../../../../../units/proxy');
 const lab = new Lab();
 
 /** The texts are shell commands, which run in the application's folder. */

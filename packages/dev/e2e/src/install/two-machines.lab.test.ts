@@ -69,7 +69,7 @@ test('join --wait waits for a server', async () => {
 
 test('a backup is restored on the learner as the manual says, and the other server copies it', async () => {
   const manual = readFileSync(
-    resolve(__dirname, '../../../../../docs/internals/recovery.md'),
+    resolve(import.meta.dirname, '../../../../../docs/internals/recovery.md'),
     'utf8',
   );
   const restore = manual.split(/```(?:sh)?/).find((block) => block.includes('mv "$ETCD_DATA_DIR"'));

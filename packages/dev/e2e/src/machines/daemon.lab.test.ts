@@ -142,7 +142,7 @@ test('if the event loop hangs, systemd restarts musterd, and units keep their pr
 });
 
 test('with the shipped socket unit, requests wait while musterd restarts, also on the socket of fleet', async () => {
-  const file = resolve(__dirname, '../../../../../packaging/musterd.socket');
+  const file = resolve(import.meta.dirname, '../../../../../packaging/musterd.socket');
   const shipped = readFileSync(file, 'utf8').replace('#ListenStream=', 'ListenStream=');
   expect(shipped).toContain('\nListenStream=/run/fleet.sock\n');
   await sh(

@@ -9,7 +9,7 @@ import { mirrorDebian } from '../packaging/debian-mirror.ts';
 
 jest.setTimeout(400_000);
 
-const example = resolve(__dirname, '../../../../../units/journal');
+const example = resolve(import.meta.dirname, '../../../../../units/journal');
 const lab = new Lab();
 const all = [1, 2, 3];
 let cluster: Cluster;

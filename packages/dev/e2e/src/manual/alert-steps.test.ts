@@ -380,7 +380,8 @@ afterAll(() => made.api.close());
 async function parse(line: string): Promise<void> {
   // A pointer to the manual stands in quotes, and names a page instead of a verb.
   const [, topic] = /^help (\S+)"/.exec(line) ?? [];
-  if (topic !== undefined) return void statSync(`${__dirname}/../../../../../docs/${topic}.md`);
+  if (topic !== undefined)
+    return void statSync(`${import.meta.dirname}/../../../../../docs/${topic}.md`);
   const program = new Command().configureOutput({ writeErr: () => undefined });
   const terminal = openTerminal(process.stdout, process.stderr, {});
   const given = { terminal, environment: {}, programName: 'musterctl' } as const;

@@ -21,8 +21,8 @@ import type { Recording } from './cli-page.ts';
 
 jest.setTimeout(300_000);
 
-const repository = path.resolve(__dirname, '../../../../..');
-const sessionPath = path.join(__dirname, 'cli-session.md');
+const repository = path.resolve(import.meta.dirname, '../../../../..');
+const sessionPath = path.join(import.meta.dirname, 'cli-session.md');
 const session = readFileSync(sessionPath, 'utf8');
 const recordings = readRecordings(session);
 const isRecording = process.env['RECORD'] === '1';
@@ -40,7 +40,7 @@ beforeAll(async () => {
   await cluster.lab.sh(1, 'ln -sf /opt/muster/musterctl.cjs /usr/local/bin/musterctl');
   const folders = {
     'units/hello': ['web@.service', 'web/server.mjs'],
-    'packages/dev/e2e/fixtures': readdirSync(path.join(__dirname, '../../fixtures')),
+    'packages/dev/e2e/fixtures': readdirSync(path.join(import.meta.dirname, '../../fixtures')),
   };
   const files = Object.entries(folders).flatMap(([folder, names]) =>
     names.map((name) => [

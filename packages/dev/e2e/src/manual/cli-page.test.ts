@@ -75,8 +75,10 @@ test('a page quotes a command with the output that it shows', () => {
 });
 
 test.each(quotingPages)('docs/%s shows what musterctl prints', (name) => {
-  const page = readFileSync(path.join(__dirname, '../../../../../docs', name), 'utf8');
-  const session = readRecordings(readFileSync(path.join(__dirname, 'cli-session.md'), 'utf8'));
+  const page = readFileSync(path.join(import.meta.dirname, '../../../../../docs', name), 'utf8');
+  const session = readRecordings(
+    readFileSync(path.join(import.meta.dirname, 'cli-session.md'), 'utf8'),
+  );
   const outputs = session.map(({ output }) => output);
   expect(writeRecordings(page, quoteOutputs(page, session, outputs))).toBe(page);
 });

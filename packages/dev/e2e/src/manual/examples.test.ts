@@ -7,7 +7,7 @@ import { createCommandContext } from '../../../../musterctl/cli-base/src/connect
 import { openTerminal } from '../../../../musterctl/cli-base/src/output/terminal.ts';
 import { defineProgram } from '../../../../musterctl/cli/src/program.ts';
 
-const repository = path.resolve(__dirname, '../../../../..');
+const repository = path.resolve(import.meta.dirname, '../../../../..');
 const read = (file: string): string => readFileSync(path.join(repository, file), 'utf8');
 const pages = readdirSync(path.join(repository, 'docs'), { recursive: true, encoding: 'utf8' })
   .filter((name) => name.endsWith('.md') && !name.includes('/generated/'))

@@ -14,7 +14,7 @@ import { patternOf } from '../install/page-commands.ts';
 
 jest.setTimeout(1_200_000);
 
-const repository = path.resolve(__dirname, '../../../../..');
+const repository = path.resolve(import.meta.dirname, '../../../../..');
 const read = (name: string): string => fs.readFileSync(path.join(repository, name), 'utf8');
 const page = read('docs/start/getting-started.md');
 const steps = [...page.matchAll(/^```shellsession\n(.*?)^```$/gms)]

@@ -12,9 +12,9 @@ import { normalise, quoteOutputs, readRecordings, writeRecordings } from './cli-
 
 jest.setTimeout(300_000);
 
-const pagePath = path.resolve(__dirname, '../../../../../docs/guides/projects.md');
+const pagePath = path.resolve(import.meta.dirname, '../../../../../docs/guides/projects.md');
 const page = readFileSync(pagePath, 'utf8');
-const sessionPath = path.join(__dirname, 'git-session.md');
+const sessionPath = path.join(import.meta.dirname, 'git-session.md');
 const session = readFileSync(sessionPath, 'utf8');
 const recordings = readRecordings(session);
 const isRecording = process.env['RECORD'] === '1';

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { readRecordings } from './cli-page.ts';
 
 const read = (file: string): string =>
-  readFileSync(path.join(__dirname, '../../../../..', file), 'utf8');
+  readFileSync(path.join(import.meta.dirname, '../../../../..', file), 'utf8');
 const commandsOf = (file: string): string[][] =>
   readRecordings(read(file)).map(({ command, output }) => [command, output]);
 

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 
-const repository = path.resolve(__dirname, '../../../../..');
+const repository = path.resolve(import.meta.dirname, '../../../../..');
 const manual = filesIn('docs', /\.md$/);
 const written = manual.filter((page) => !page.includes('/generated/'));
 const designNotes = manual.filter((page) => page.startsWith('docs/internals/'));

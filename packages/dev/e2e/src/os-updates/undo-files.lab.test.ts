@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { sh } from '@muster/lab/packages';
 import { runProgram } from '@muster/systemd';
 import { undoProgram } from '@muster/updates/undo';
-import buildPackages from './undo-packages.sh';
+import buildPackages from './undo-packages.sh' with { type: 'text' };
 
 /* The undo program and the real dpkg run in a chroot with Debian 13, on an ext4 of its own. */
 

@@ -1,7 +1,7 @@
 // needs: lab apt nft
 import { runProgram } from '@muster/systemd';
 import { undoProgram } from '@muster/updates/undo';
-import script from './witness-network.sh';
+import script from './witness-network.sh' with { type: 'text' };
 
 jest.setTimeout(120_000);
 

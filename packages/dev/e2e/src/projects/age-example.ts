@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 
 /** Returns a file of the example for secrets with age. */
 export function ageExampleFile(name: string): string {
-  return readFileSync(resolve(__dirname, '../../../../../units/age', name), 'utf8');
+  return readFileSync(resolve(import.meta.dirname, '../../../../../units/age', name), 'utf8');
 }
 
 /** Returns the block of code in that example's README that begins with `start`. */

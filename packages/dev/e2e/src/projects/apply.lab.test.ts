@@ -16,7 +16,7 @@ import { holdApply } from './held-apply.ts';
 
 jest.setTimeout(180_000);
 
-const labScript = resolve(__dirname, '../../../../../scripts/lab');
+const labScript = resolve(import.meta.dirname, '../../../../../scripts/lab');
 let cluster: Cluster;
 let repository: UnitRepository;
 beforeAll(async () => {

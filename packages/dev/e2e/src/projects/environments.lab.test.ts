@@ -7,7 +7,7 @@ import { Lab, untilText } from '@muster/lab/lab';
 
 jest.setTimeout(400_000);
 
-const units = resolve(__dirname, '../../../../../units');
+const units = resolve(import.meta.dirname, '../../../../../units');
 const lab = new Lab();
 const sh = (command: string): Promise<string> => lab.sh(1, command);
 

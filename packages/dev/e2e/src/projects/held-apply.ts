@@ -17,7 +17,7 @@ export interface HeldApply {
   readonly ended: Promise<Ran>;
 }
 
-const musterctl = resolve(__dirname, '../../../../../dist/musterctl.cjs');
+const musterctl = resolve(import.meta.dirname, '../../../../../dist/musterctl.cjs');
 
 /**
  * Runs `musterctl apply --yes` through a proxy in front of musterd's socket. The writes of an apply

@@ -11,7 +11,7 @@ jest.setTimeout(300_000);
 
 const lab = new Lab();
 beforeAll(async () => {
-  const cwd = resolve(__dirname, '../../../../..');
+  const cwd = resolve(import.meta.dirname, '../../../../..');
   const etcd = execSync('scripts/package --etcd', { cwd, encoding: 'utf8' }).trim();
   await lab.up(1, { etcd: 0, binds: [etcd] });
   await lab.sh(1, `${installation()}; cp -rL ${etcd} /usr/lib/muster`);

@@ -11,7 +11,7 @@ jest.setTimeout(240_000);
 const ann =
   'ann:$6$abcdefgh$ltjgWl6579NluT/Vi1nwEvcil.G5Nbc4NiXZaNGStk8PSwGfQv72N2CKPPrVACtLtip/cZ/1GM/O6IND4WQhG.';
 const shipped = readFileSync(
-  resolve(__dirname, '../../../../../units/proxy/proxy.service'),
+  resolve(import.meta.dirname, '../../../../../units/proxy/proxy.service'),
   'utf8',
 );
 const lab = new Lab();

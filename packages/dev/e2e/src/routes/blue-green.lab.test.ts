@@ -80,7 +80,7 @@ const processes = () => lab.sh(1, 'pgrep -af "^node /opt/site.cjs" | sort');
 
 beforeAll(async () => {
   const cluster = await Cluster.up(1, longLease, lab);
-  const proxy = resolve(__dirname, '../../../../../units/proxy/proxy.service');
+  const proxy = resolve(import.meta.dirname, '../../../../../units/proxy/proxy.service');
   expectSuccess(await lab.musterctl(['start', proxy]));
   outside.write('site.cjs', server);
   outside.write('muster.yaml', 'project: site\nunits:\n  site@: 2\n');

@@ -6,7 +6,7 @@ import type { Ran } from '@muster/lab/lab';
 
 jest.setTimeout(240_000);
 
-const units = resolve(__dirname, '../../../../../units');
+const units = resolve(import.meta.dirname, '../../../../../units');
 const lab = new Lab();
 let cluster: Cluster;
 let address: string;

@@ -110,7 +110,7 @@ describe.each(labSystems)('real clients on %s', (system) => {
     for (const [name, code] of Object.entries(programs)) outside.write(`app/${name}.cjs`, code);
     outside.write('muster.yaml', 'project: real\nunits:\n  chat@: 3\n  rpc@: 3\n');
     address = (await Cluster.up(1, { ...longLease, system }, lab)).at(1).address;
-    await must('start', resolve(__dirname, '../../../../../units/proxy/proxy.service'));
+    await must('start', resolve(import.meta.dirname, '../../../../../units/proxy/proxy.service'));
     await deploy('v1');
     ca = outside.write('ca.pem', await must('routes', '--ca'));
   });

@@ -1,4 +1,3 @@
-// needs: compiled
 // suite: nightly
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
@@ -9,22 +8,28 @@ interface Ended {
   readonly err: string;
 }
 
+const asInScriptsNode = ['--experimental-import-text', '--disable-warning=ExperimentalWarning'];
+
 /** Runs a program. @returns its status, the first line of stdout, and stderr */
 function run(program: string, ...args: string[]): Ended {
-  const main = path.resolve(__dirname, '../../..', program, 'main.js');
+  const main = path.resolve(import.meta.dirname, '../../..', program, 'main.ts');
   // With a PATH like this, a program that ignores a wrong option cannot start a lab.
-  const { status, stdout, stderr } = spawnSync(process.execPath, [main, ...args], {
-    encoding: 'utf8',
-    timeout: 20_000,
-    env: { PATH: '/nonexistent' },
-  });
+  const { status, stdout, stderr } = spawnSync(
+    process.execPath,
+    [...asInScriptsNode, main, ...args],
+    {
+      encoding: 'utf8',
+      timeout: 20_000,
+      env: { PATH: '/nonexistent' },
+    },
+  );
   return { status, out: stdout.split('\n')[0] ?? '', err: stderr };
 }
 
 const usages = [
-  ['bench/dist', 'bench', 'npm run bench -- [--quick]'],
-  ['bench/dist/scale', 'bench:scale', 'npm run bench:scale -- [--only CASE,…] '],
-  ['sim/dist', 'sim', 'npm run sim -- [--seeds N] '],
+  ['bench/src', 'bench', 'npm run bench -- [--quick]'],
+  ['bench/src/scale', 'bench:scale', 'npm run bench:scale -- [--only CASE,…] '],
+  ['sim/src', 'sim', 'npm run sim -- [--seeds N] '],
 ] as const;
 
 describe.each(usages)('%s', (program, name, usage) => {
@@ -51,7 +56,7 @@ describe.each(usages)('%s', (program, name, usage) => {
 });
 
 test('what an option is given is checked as well', () => {
-  expect(run('sim/dist', '--seeds', '0').err).toBe(
+  expect(run('sim/src', '--seeds', '0').err).toBe(
     'sim: --seeds 0: it must be a whole number above 0; --help says how it is used\n',
   );
 });

@@ -9,7 +9,7 @@ import { join, resolve } from 'node:path';
 
 jest.setTimeout(180_000);
 
-const repository = resolve(__dirname, '../../../../..');
+const repository = resolve(import.meta.dirname, '../../../../..');
 const passing = "test('passes', () => expect(1).toBe(1));\n";
 let checkout: string;
 

@@ -105,7 +105,7 @@ test('the same with drop-ins', async () => {
   }
 });
 
-const tricky = join(__dirname, '../../../../core/src/testing/tricky-units');
+const tricky = join(import.meta.dirname, '../../../../core/src/testing/tricky-units');
 test.each([
   ['every unit file of users', '/usr/lib/systemd/user', 20],
   ['files made to be tricky', tricky, 15],

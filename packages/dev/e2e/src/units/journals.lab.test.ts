@@ -61,7 +61,7 @@ test('journal -f loses and repeats no line in a scale, restarts of musterd and a
     return ran.stdout;
   };
   await cluster.launch([talker(1)]);
-  const program = join(__dirname, '../../../../../dist/musterctl.cjs');
+  const program = join(import.meta.dirname, '../../../../../dist/musterctl.cjs');
   const args = ['journal', '-f', '-n', 'all', '-o', 'cat', 'talk@*'];
   const child = spawn(process.execPath, [
     program,

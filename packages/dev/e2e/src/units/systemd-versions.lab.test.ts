@@ -9,7 +9,7 @@ import { labSystems, waitFor } from '@muster/lab/lab';
 
 jest.setTimeout(300_000);
 
-const repository = resolve(__dirname, '../../../../..');
+const repository = resolve(import.meta.dirname, '../../../../..');
 
 describe.each(labSystems)('on machines of %s', (system) => {
   let cluster: Cluster;

@@ -9,7 +9,7 @@ import { writeSample } from './sample.ts';
 import { steps } from './steps.ts';
 
 const git = (...args: string[]): string =>
-  execFileSync('git', args, { cwd: __dirname, encoding: 'utf8' }).trim();
+  execFileSync('git', args, { cwd: import.meta.dirname, encoding: 'utf8' }).trim();
 const say = (line: string): void => void process.stdout.write(`record-sample: ${line}\n`);
 
 async function labOptions(commit: string): Promise<UpOptions> {

@@ -19,7 +19,7 @@ export type Release = keyof typeof releases;
 /** Whether a commit has the features of a release. */
 export function includesRelease(commit: string, release: Release): boolean {
   const args = ['merge-base', '--is-ancestor', releases[release], commit];
-  const { status, stderr } = spawnSync('git', args, { cwd: __dirname, encoding: 'utf8' });
+  const { status, stderr } = spawnSync('git', args, { cwd: import.meta.dirname, encoding: 'utf8' });
   if (status !== 0 && status !== 1) throw new Error(`git ${args.join(' ')} failed: ${stderr}`);
   return status === 0;
 }

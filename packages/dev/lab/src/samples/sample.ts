@@ -51,7 +51,7 @@ export interface Sample extends SampleContent {
   readonly backup: string | null;
 }
 
-const samplesDirectory = resolve(__dirname, '../../../e2e/src/upgrade/samples');
+const samplesDirectory = resolve(import.meta.dirname, '../../../e2e/src/upgrade/samples');
 const fileNames = { content: 'sample.json', records: 'records.jsonl', backup: 'cluster.backup' };
 
 export function readSamples(): Sample[] {

@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { splitArguments, templateVariables } from '@muster/core';
 
 test('an import leaves out every variable that it could override in a template', () => {
-  const root = resolve(__dirname, '../../../new-project/templates');
+  const root = resolve(import.meta.dirname, '../../../new-project/templates');
   const names = readdirSync(root, { recursive: true, encoding: 'utf8' })
     .filter((path) => /\.(?:service|container)$/.test(path))
     .map((path) => readFileSync(resolve(root, path), 'utf8'))

@@ -4,9 +4,9 @@ import { readTlsFiles } from '../connection/endpoint-option.ts';
 import { readUnitFile } from '../../../cli/src/units/read-unit-file.ts';
 
 test('a file is read up to exactly its limit', () => {
-  const whole = readFileSync(__filename);
-  expect(readFileWithLimit(__filename, whole.length)).toEqual(whole);
-  expect(() => readFileWithLimit(__filename, whole.length - 1)).toThrow('larger than');
+  const whole = readFileSync(import.meta.filename);
+  expect(readFileWithLimit(import.meta.filename, whole.length)).toEqual(whole);
+  expect(() => readFileWithLimit(import.meta.filename, whole.length - 1)).toThrow('larger than');
 });
 
 test('a file without an end is refused', () => {

@@ -1,6 +1,6 @@
-import bash from './bash-completion.sh';
-import fish from './fish-completion.sh';
-import zsh from './zsh-completion.sh';
+import bash from './bash-completion.sh' with { type: 'text' };
+import fish from './fish-completion.sh' with { type: 'text' };
+import zsh from './zsh-completion.sh' with { type: 'text' };
 
 /**
  * The scripts that `completion SHELL` prints. They call `PROGRAM __complete`, so they work with

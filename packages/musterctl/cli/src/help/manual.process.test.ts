@@ -5,7 +5,7 @@ import path from 'node:path';
 import { manualTopic } from '@muster/core';
 import { builtPrograms } from '../testing/built-programs.ts';
 
-const repository = path.resolve(__dirname, '../../../../..');
+const repository = path.resolve(import.meta.dirname, '../../../../..');
 let alone: string;
 
 // The program runs far from any docs folder, as the single executable does.

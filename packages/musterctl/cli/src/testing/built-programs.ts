@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdtempSync, renameSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 
-const bundler = path.join(__dirname, '../../../../../scripts/build/bundle.mjs');
+const bundler = path.join(import.meta.dirname, '../../../../../scripts/build/bundle.mjs');
 
 /**
  * Returns a directory with the programs as `npm run build` makes them, of version 1.2.3, and with

@@ -7,7 +7,7 @@ import { simple, useCliCluster } from '../testing/cli-cluster.ts';
 jest.setTimeout(300_000);
 
 const cli = useCliCluster();
-const builder = path.join(__dirname, '../../../../../scripts/build-release');
+const builder = path.join(import.meta.dirname, '../../../../../scripts/build-release');
 
 function statusOf(program: string, line: string): Promise<string> {
   const options = { cwd: cli().dir, env: { MUSTER_ENDPOINT: cli().socket } };

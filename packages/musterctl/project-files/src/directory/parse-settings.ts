@@ -11,6 +11,7 @@ import {
   yamlLimitProblem,
 } from '@muster/core';
 import type { DesiredState } from '@muster/core';
+import { loadYaml } from './load-yaml.cjs';
 import { readBuildSettings, readImageSettings } from './build-settings.ts';
 import type { BuildSettings, ImageSettings, YamlValue } from './build-settings.ts';
 import { fullUnitName } from './file-names.ts';
@@ -53,8 +54,7 @@ export function parseProjectSettings(
   text: string,
   report: ProblemCallback,
 ): ProjectSettings {
-  // The library is loaded on demand, because it takes a third of the start-up time.
-  const yaml = require('yaml') as typeof Yaml;
+  const yaml = loadYaml();
   const unified = text.replace(/\r\n?/g, '\n');
   const excess = yamlLimitProblem(yaml, unified, maxWords);
   if (excess !== null) throw new DirectorySizeError(path, excess);

@@ -278,7 +278,7 @@ test('each line of the merged text leads back to its file', async () => {
 test('the layer for a cluster without root gives the example web server a loopback address', async () => {
   const layers = ['units/hello', 'units/hello/loopback'];
   const { units } = await readUnitDirectories(
-    layers.map((each) => path.join(__dirname, '../../../../..', each)),
+    layers.map((each) => path.join(import.meta.dirname, '../../../../..', each)),
   );
   expect(units.filter((unit) => unit.text === null).map(({ name }) => name)).toEqual([
     'web@1.service',

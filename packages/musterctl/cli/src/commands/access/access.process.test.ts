@@ -225,7 +225,7 @@ test('mistakes get one sentence', async () => {
 
 test('the openssl commands of the manual make an admin and a reader', async () => {
   const page = readFileSync(
-    path.join(__dirname, '../../../../../../docs/reference/installation.md'),
+    path.join(import.meta.dirname, '../../../../../../docs/reference/installation.md'),
     'utf8',
   );
   const [, script = ''] = /## Certificates by hand.*?```sh\n(.*?)```/s.exec(page) ?? [];

@@ -37,7 +37,7 @@ function ignoreSocket(): void {
 }
 
 async function runReleased(line: string, endpoint = cli().socket): Promise<string> {
-  const builder = path.join(__dirname, '../../../../../../scripts/build-release');
+  const builder = path.join(import.meta.dirname, '../../../../../../scripts/build-release');
   const program = path.join((await exec(builder, ['8d2aef9dd'])).stdout.trim(), 'musterctl.cjs');
   const options = { cwd: cli().dir, env: { MUSTER_ENDPOINT: endpoint } };
   return (await exec(process.execPath, [program, ...line.split(' ')], options)).stdout;

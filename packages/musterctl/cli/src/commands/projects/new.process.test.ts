@@ -25,9 +25,9 @@ const built = {
 };
 
 test('each folder of templates is known to the command', () => {
-  expect(readdirSync(path.join(__dirname, '../../../../new-project/templates')).sort()).toEqual(
-    [...stackNames, 'parts', 'sync'].sort(),
-  );
+  expect(
+    readdirSync(path.join(import.meta.dirname, '../../../../new-project/templates')).sort(),
+  ).toEqual([...stackNames, 'parts', 'sync'].sort());
 });
 
 const variants = [...stackNames, 'node --no-build', 'nextjs --no-build', 'django --no-build'];

@@ -223,7 +223,10 @@ test('--confined names the file, the line, the rule and a remedy', async () => {
 });
 
 test('the example shop can be confined', async () => {
-  const ended = await verify('--confined', path.join(__dirname, '../../../../../../units/shop'));
+  const ended = await verify(
+    '--confined',
+    path.join(import.meta.dirname, '../../../../../../units/shop'),
+  );
   expect(ended).toMatchObject({ status: 0, out: expect.stringContaining('can be sandboxed') });
   expect(ended.out).toContain('warning: Strategy=blue-green has no effect');
 });
